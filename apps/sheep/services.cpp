@@ -5,6 +5,7 @@
 #include <sys/prctl.h>
 #include <filesystem>
 
+#include <chrono>
 #include <functional>
 #include <utility>
 
@@ -28,16 +29,6 @@ void on_start(LoopOptions& loop, std::function<void(const Log&, const Inspector&
   };
 }
 
-// The node keeps running if a server cannot start: its VDIs do not depend on one.
-template <typename Server>
-void keep_or_log(std::expected<std::unique_ptr<Server>, std::string> started, std::unique_ptr<Server>& kept,
-                 const Log& log) {
-  if (started)
-    kept = std::move(*started);
-  else
-    log.error(started.error());
-}
-
 // Where threads of this process reach the node's client port.
 Endpoint own_client_port(const LoopOptions& loop) {
   return runtime::is_unspecified(loop.client) ? loop.node.address : loop.client;
@@ -52,6 +43,43 @@ std::string nbd_host(const Endpoint& nbd, const LoopOptions& loop) {
 }
 
 }  // namespace
+
+template <typename Server, typename Options>
+void Services::add_server(LoopOptions& loop, const Options& options, std::unique_ptr<Server>& server) {
+  on_start(loop, [this, options, &server](const Log& log, const Inspector& node) {
+    const auto start = [options, log, node, &server]() -> std::string {
+      try {
+        auto started = Server::start(options, log, node);
+        if (!started) return std::move(started.error());
+        server = std::move(*started);
+        return {};
+      } catch (const std::exception& error) {
+        return fmt::format("cannot start a server: {}", error.what());
+      }
+    };
+    unstarted_.push_back({start, log});
+    start_servers();
+  });
+}
+
+void Services::start_servers() {
+  for (Startup& each : unstarted_) {
+    const std::string before = std::exchange(each.error, each.start());
+    if (!each.error.empty() && each.error != before) each.log.error(each.error);
+  }
+  std::erase_if(unstarted_, [](const Startup& each) { return each.error.empty(); });
+}
+
+void Services::watch(Node& node) {
+  if (mirrors_) mirrors_->set_wanted(node.runs_jobs() && cluster::has_mirror_jobs(node.state()));
+  if (backups_) backups_->set_wanted(node.runs_jobs() && cluster::has_backup_jobs(node.state()));
+  start_servers();
+  std::vector<std::string> failures;
+  failures.reserve(unstarted_.size());
+  for (const Startup& each : unstarted_) failures.push_back(each.error);
+  const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
+  node.set_service_status(std::move(failures), catalogs_.observe(static_cast<Time>(now.count()), node.state()));
+}
 
 std::expected<void, std::string> Services::add_to(LoopOptions& loop) {
   if (auto ok = add_nbd_port(loop); !ok) return ok;
@@ -169,9 +197,7 @@ std::expected<void, std::string> Services::add_http(LoopOptions& loop) {
     return std::unexpected("--http-anonymous cannot be used on a node that requires authentication; remove the option");
   http.access_log = options_.http_log;
   if (auto ok = add_http_tls(loop.node.security, http); !ok) return ok;
-  on_start(loop, [this, http](const Log& log, const Inspector& node) {
-    keep_or_log(http::ObjectServer::start(http, log, node), http_, log);
-  });
+  add_server(loop, http, http_);
   return {};
 }
 
@@ -186,9 +212,7 @@ std::expected<void, std::string> Services::add_nfs(LoopOptions& loop) {
   nfs.address = {loop.node.address.address, options_.nfs_port};
   nfs.client = own_client_port(loop);
   nfs.gateways = {internal_socket(loop)};
-  on_start(loop, [this, nfs](const Log& log, const Inspector& node) {
-    keep_or_log(nfs::Server::start(nfs, log, node), nfs_, log);
-  });
+  add_server(loop, nfs, nfs_);
   return {};
 }
 
@@ -213,10 +237,7 @@ void Services::add_jobs(LoopOptions& loop) {
         .log = log};
     backups_.emplace("backups", log, std::bind_front(backup::run_backup_jobs, runner));
   });
-  loop.watch = [this](const Node& node) {
-    if (mirrors_) mirrors_->set_wanted(node.runs_jobs() && cluster::has_mirror_jobs(node.state()));
-    if (backups_) backups_->set_wanted(node.runs_jobs() && cluster::has_backup_jobs(node.state()));
-  };
+  loop.watch = [this](Node& node) { watch(node); };
 }
 
 }  // namespace sd::daemon

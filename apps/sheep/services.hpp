@@ -8,6 +8,7 @@
 #include "apps/daemon/daemon.hpp"
 #include "apps/sheep/job_thread.hpp"
 #include "apps/sheep/service_options.hpp"
+#include "core/health/service_findings.hpp"
 #include "runtime/services/gateway/object_server.hpp"
 #include "runtime/services/monitor/node_server.hpp"
 #include "runtime/services/nfs/server.hpp"
@@ -28,6 +29,17 @@ class Services {
     Endpoint clients;
     std::optional<Endpoint> relay;  // see relay_address
   };
+  // A server that is to run. The node keeps running without it: its VDIs do not depend on one.
+  struct Startup {
+    std::function<std::string()> start;  // returns the error, or nothing
+    runtime::Log log;
+    std::string error = {};
+  };
+  template <typename Server, typename Options>
+  void add_server(runtime::LoopOptions& loop, const Options& options, std::unique_ptr<Server>& server);
+  void start_servers();
+  void watch(Node& node);
+
   std::expected<Endpoint, std::string> bind_address(const char* option, const std::string& host, std::uint16_t port,
                                                     const runtime::LoopOptions& loop) const;
   std::expected<Addresses, std::string> relayed_addresses(const char* option, const std::string& host,
@@ -45,6 +57,8 @@ class Services {
 
   const ServiceOptions& options_;
   const Arguments& node_;
+  std::vector<Startup> unstarted_;
+  client::CatalogWatch catalogs_;
   std::unique_ptr<http::ObjectServer> http_;
   std::unique_ptr<nfs::Server> nfs_;
   monitor::NodeServer metrics_;

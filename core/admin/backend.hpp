@@ -15,13 +15,26 @@
 namespace sd::client {
 
 struct IoRequest {
-  enum class Kind : std::uint8_t { read, write, zero, flush, check, map, owners, adopt } kind = Kind::read;
+  enum class Kind : std::uint8_t {
+    read,
+    write,
+    zero,
+    flush,
+    check,
+    map,
+    owners,
+    adopt,
+    blocks,
+    layers,
+    pages
+  } kind = Kind::read;
   Vid vid = 0;
   std::uint64_t offset = 0;  // the range lies inside the VDI; may cross objects
-  // Not 0, except for flush; at most max_io for reads and writes. Of a check, map, owners or adopt: objects.
+  // Not 0, except for flush; at most max_io for reads and writes. Of a check and the later kinds: objects.
   std::uint32_t length = 0;
   bool fua = false;
-  Payload data;  // of a write: `length` bytes
+  Payload data;          // of a write: `length` bytes
+  bool of_heir = false;  // the entry may be a deleted snapshot
 };
 
 // What the service asks of its node. No call calls back into the service; results come later, by ticket. Ticket 0 is a

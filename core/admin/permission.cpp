@@ -33,6 +33,8 @@ std::string why_forbidden(const SdRequest& request, const access::Principal& who
   const bool plain = backend.takes_plain();
   const Need need = need_of(request);
   if (access::may(who.role, need.operation, plain)) return {};
+  if (who.role == access::Role::mirror && request.is<Unsupported>())
+    return {};  // so that a later release can fall back
   if (who.role == access::Role::mirror) return access::to_string(who) + " may not do that: its key only sends mirrors";
   if (need.operation == access::Operation::mirror)
     return access::to_string(who) + " may not do that: a mirror key is required";

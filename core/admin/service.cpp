@@ -301,7 +301,7 @@ void Service::on_io(std::uint64_t ticket, Status status, Payload data, Backend& 
     }
     status = Status::busy;
   }
-  if (status == Status::ok && waiting.then) {
+  if ((status == Status::ok || (status == Status::not_found && waiting.may_be_gone)) && waiting.then) {
     continue_request(waiting, data, backend, effects);
   } else if (status == Status::ok) {
     answer_io(waiting, std::move(data), backend, effects);

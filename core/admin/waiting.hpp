@@ -30,6 +30,7 @@ struct Waiting {
   std::string without_nodes;      // ... and what to do about not_enough_nodes, if not the usual
   // If set, it continues the request after a success, in place of `answer`. It gets the data of a read.
   std::function<void(Call&, const Payload&)> then;
+  bool may_be_gone = false;  // `then` is also called, without data, if the entry no longer exists
 };
 
 }  // namespace sd::client

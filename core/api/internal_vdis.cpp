@@ -38,6 +38,12 @@ std::optional<services::CatalogId> catalog_of_vdi(std::string_view prefix, std::
   return std::nullopt;
 }
 
+bool follows_pool(std::string_view name) {
+  if (name.contains('@')) return false;
+  return catalog_of_vdi(services::s3_prefix, name) || catalog_of_vdi(services::nfs_prefix, name) ||
+         nfs::filesystem_on(name) || (is_s3_data_vdi(name) && name.ends_with(".data"));
+}
+
 std::string required_vdi(std::string_view name) {
   if (is_s3_data_vdi(name)) return catalog_of_s3_data(name);
   if (is_save_vdi(name) && name.contains('+')) return std::string(name.substr(0, name.find('+')));

@@ -22,6 +22,9 @@ bool is_s3_data_vdi(std::string_view name);
 // The number of the catalog that this VDI is, for the service with that prefix.
 std::optional<services::CatalogId> catalog_of_vdi(std::string_view prefix, std::string_view name);
 
+// A catalog, the label of a file system, or the data of buckets without a redundancy of their own.
+bool follows_pool(std::string_view name);
+
 // The VDI without which this one is an orphan; empty if it needs none.
 std::string required_vdi(std::string_view name);
 // Sorted by name.

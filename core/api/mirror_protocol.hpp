@@ -30,10 +30,12 @@ struct MirrorSet {
   std::optional<bool> paused = {};
   bool forget_peer = false;   // accept a key of another name; a primary also accepts a new or rebuilt remote cluster
   bool recheck_peer = false;  // the peer's role is unknown until the next contact
+  std::optional<std::uint32_t> verify_every_s = {};  // the period of the verification; default 30 days
   static void fields(auto& s, auto&& f) {
     f(s.name, s.create, s.vdis, s.group, s.remote, s.addresses, s.every_s, s.max_lag_s, s.rate, s.paused, s.forget_peer,
       s.recheck_peer);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(13)(s.verify_every_s); }
 };
 
 // Takes a snapshot as soon as the previous one is sent. To wait for it, read MirrorEntry::next_serial before this
@@ -43,7 +45,9 @@ struct MirrorSync {
   static constexpr bool needs_current_state = true;
   std::string name;
   bool restart = false;  // abort the transfer in progress
+  bool verify = false;   // the transfer also compares all data
   static void fields(auto& s, auto&& f) { f(s.name, s.restart); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.verify); }
 };
 
 // Makes the VDIs writable; does nothing on a primary. Needs `force` unless MirrorEntry::promotable, so also to undo a
@@ -64,7 +68,9 @@ struct MirrorDemote {
   std::string name;
   // Become the secondary at once: the VDIs' state goes to the trash, and they return to MirrorEntry::serial.
   bool discard = false;
+  bool verify = false;  // as in MirrorSync
   static void fields(auto& s, auto&& f) { f(s.name, s.discard); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.verify); }
 };
 
 // On this side only. The VDIs stay and are writable, which needs `force` if they were not.
@@ -107,11 +113,16 @@ struct MirrorEntry {
   // Of the last one: the blocks that differed, and the frames of its requests, without attempts that failed.
   std::uint64_t changed_bytes = 0, sent_bytes = 0;
   std::string error;  // why it makes no progress; empty once it does
+  std::uint32_t verify_every_s = 0;
+  std::uint64_t verified_s = 0;      // when this side last finished comparing all data; 0: never
+  std::vector<std::string> damaged;  // VDIs that may have lost blocks on this cluster
+  std::vector<std::string> unsent;   // members, or VDIs being received, that the snapshot lacks
   static void fields(auto& s, auto&& f) {
     f(s.name, s.role, s.state, s.vdis, s.group, s.remote, s.addresses, s.peer_cluster, s.every_s, s.max_lag_s, s.rate,
       s.paused, s.split, s.promotable, s.serial, s.snapshot_s, s.tag, s.next_serial, s.lag_s, s.lagging, s.done_objects,
       s.total_objects, s.transfers, s.changed_bytes, s.sent_bytes, s.error);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(27)(s.verify_every_s, s.verified_s, s.damaged, s.unsent); }
 };
 struct MirrorPage {
   std::vector<MirrorEntry> mirrors;  // by name
@@ -129,6 +140,14 @@ struct MirrorReport {  // -> Data(MirrorPlan)
   static constexpr std::uint32_t number = 1411;
   wire::Bytes report;  // cluster::ReportMirror
   static void fields(auto& s, auto&& f) { f(s.report); }
+};
+
+// The blocks of objects [first, end) in which a snapshot may differ from `base`, or from zeros. -> Data(ChangePage)
+struct MirrorChanges {
+  static constexpr std::uint32_t number = 1412;
+  std::string name, base = {};
+  std::uint64_t first = 0, end = 0;
+  static void fields(auto& s, auto&& f) { f(s.name, s.base, s.first, s.end); }
 };
 
 // --- From an agent to the other cluster
@@ -177,6 +196,66 @@ struct MirrorAdvance {  // -> Data(cluster::MirrorView); see cluster::AdvanceTra
   static constexpr bool from_peer = true;
   std::uint64_t ticket = 0, objects = 0, changed_bytes = 0, sent_bytes = 0;
   static void fields(auto& s, auto&& f) { f(s.ticket, s.objects, s.changed_bytes, s.sent_bytes); }
+};
+
+// --- Likewise, from repairs_level on. An agent sends the others only after this one has succeeded.
+
+// What the transfer must verify or send again. -> Data(MirrorTarget)
+struct MirrorRepairs {
+  static constexpr std::uint32_t number = 1426;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0;
+  static void fields(auto& s, auto&& f) { f(s.ticket); }
+};
+
+// As MirrorChanges without a base, for `count` objects of one staging VDI.
+struct MirrorStored {
+  static constexpr std::uint32_t number = 1427;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0, count = 0;
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object, s.count); }
+};
+
+// A MirrorWrite that is refused if it was damaged on the way. No later digest covers the blocks that it could hit.
+struct MirrorCheckedWrite {
+  static constexpr std::uint32_t number = 1428;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;
+  std::uint8_t extents = 0;
+  std::uint64_t checksum = 0;  // mirror_checksum
+  Payload data = {};
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object, s.extents, s.checksum); }
+};
+
+struct MirrorDigestBlocks {  // -> Data(the mirror_digest of these blocks, concatenated)
+  static constexpr std::uint32_t number = 1429;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;
+  wire::Bytes blocks = {};  // see pack_blocks
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object, s.blocks); }
+};
+
+struct MirrorSeed {  // -> Data(MirrorTarget); see cluster::SeedTransfer
+  static constexpr std::uint32_t number = 1431;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;
+  std::string like = {};
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object, s.like); }
+};
+
+struct MirrorBlockDigests {  // -> Data(the mirror_digest of each block of the object)
+  static constexpr std::uint32_t number = 1432;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object); }
+};
+
+// Trims a whole object. Until the next MirrorAdvance the transfer cannot be resumed: see cluster::EraseInTransfer.
+struct MirrorErase {
+  static constexpr std::uint32_t number = 1430;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object); }
 };
 
 }  // namespace sd::client

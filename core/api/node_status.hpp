@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "core/api/finding.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/level.hpp"
 #include "core/base/node_labels.hpp"
@@ -102,6 +103,8 @@ struct NodeStatus {
   std::string trouble;                    // why it does not serve, in words; empty if it does
   bool exposed = false;                   // it accepts keyless connections, though it has keys or is not on loopback
   std::vector<std::string> key_findings;  // what an operator should know of its keys
+  std::vector<std::string> service_failures;      // why servers of its process do not start
+  std::vector<client::Finding> service_findings;  // of a client::CatalogWatch
 };
 
 }  // namespace sd

@@ -174,9 +174,11 @@ struct ScheduleSet {
   std::vector<std::uint32_t> keep = {};  // in the order of cluster::tier_names; missing ones are 0
   std::string destination = {}, credentials = {};
   bool paused = false, update = false;
+  std::uint32_t verify_every_s = 0;
   static void fields(auto& s, auto&& f) {
     f(s.name, s.vdi, s.group, s.every_s, s.offset_s, s.keep, s.destination, s.credentials, s.paused, s.update);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(11)(s.verify_every_s); }
 };
 
 struct ScheduleDelete {
@@ -205,7 +207,7 @@ struct ScheduleRunEntry {
   std::string tag;
   std::uint64_t time_s = 0;
   std::uint8_t tiers = 0;
-  std::string state;  // running, retrying, done, incomplete or expired
+  std::string state;  // running, retrying, done, damaged, incomplete or expired
   static void fields(auto& s, auto&& f) { f(s.tag, s.time_s, s.tiers, s.state); }
 };
 struct ScheduleEntry {
@@ -218,9 +220,11 @@ struct ScheduleEntry {
   std::string obstacle;  // why a run that is due cannot start
   std::string error;     // of the last backup job
   std::vector<ScheduleRunEntry> runs;
+  std::uint64_t damaged = 0;  // backups
   static void fields(auto& s, auto&& f) {
     f(s.settings, s.next_s, s.last_success_s, s.kept, s.missed, s.missed_in_all, s.obstacle, s.error, s.runs);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(10)(s.damaged); }
 };
 struct SchedulePage {
   std::vector<ScheduleEntry> entries;
@@ -236,6 +240,12 @@ struct NextBackupJobs {
   std::string first = {};
   static void fields(auto& s, auto&& f) { f(s.first); }
 };
+struct SavedRun {
+  std::uint64_t run = 0, time_s = 0;
+  std::string tag = {};
+  std::string damage = {};  // see cluster::FinishBackup
+  static void fields(auto& s, auto&& f) { f(s.run, s.time_s, s.tag, s.damage); }
+};
 struct BackupJob {
   std::string schedule;
   std::uint64_t schedule_id = 0, run = 0;  // log indexes, so unique within the cluster
@@ -244,9 +254,12 @@ struct BackupJob {
   std::uint64_t time_s = 0;
   std::string destination, credentials;
   std::vector<std::string> vdis = {};  // to save; their snapshots are ready
+  std::uint32_t verify_every_s = 0;
+  std::vector<SavedRun> saved = {};  // earlier runs to compare with the archive, oldest first
   static void fields(auto& s, auto&& f) {
     f(s.schedule, s.schedule_id, s.run, s.removal, s.tag, s.time_s, s.destination, s.credentials, s.vdis);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(10)(s.verify_every_s, s.saved); }
 };
 struct BackupJobPage {
   std::vector<BackupJob> entries;
@@ -261,7 +274,9 @@ struct ReportBackup {
   std::uint64_t run = 0;
   bool removal = false;
   std::string error = {};
+  std::vector<SavedRun> verdicts = {};  // only `run` and `damage` count
   static void fields(auto& s, auto&& f) { f(s.schedule, s.run, s.removal, s.error); }
+  static void tagged_fields(auto& s, auto& f) { f.at(5)(s.verdicts); }
 };
 
 }  // namespace sd::client

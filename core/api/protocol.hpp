@@ -60,7 +60,8 @@ using SdRequest =
           TrashList, TrashRestore, TrashPurge, ScheduleSet, ScheduleDelete, ScheduleRunNow, ScheduleList,
           NextBackupJobs, ReportBackup, MirrorSet, MirrorSync, MirrorPromote, MirrorDemote, MirrorDelete, MirrorList,
           MirrorJobs, MirrorReport, MirrorHello, MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance,
-          NodeLabelList, PoolList, PoolSet, PoolDelete, VdiSet, SetScrubPeriod>;
+          NodeLabelList, PoolList, PoolSet, PoolDelete, VdiSet, SetScrubPeriod, MirrorChanges, MirrorRepairs,
+          MirrorStored, MirrorCheckedWrite, MirrorDigestBlocks, MirrorErase, MirrorSeed, MirrorBlockDigests>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <tuple>
@@ -21,16 +22,18 @@ namespace sd::backup {
 struct JobOutcome {
   std::string error{};  // empty: it succeeded
   bool busy = false;    // the error is that another writer has the archive
+  std::vector<client::SavedRun> verdicts{};
 };
 
 class JobQueue {
  public:
   static constexpr Time first_delay = seconds(1), max_delay = seconds(300);
+  static constexpr std::size_t max_running = 16;
   // After a change of leader, the previous one may still be finishing the job.
   static constexpr std::uint32_t unreported_busy_attempts = 5;
 
   // The job that has been due for longest, so that none starves; a save before a removal. Jobs that are no longer
-  // `offered` are forgotten.
+  // `offered` are forgotten. An endpoint gets one job at a time, so a silent one delays no other.
   std::optional<client::BackupJob> next(std::span<const client::BackupJob> offered, Time now);
   // While the job is still offered, it is repeated after a delay that doubles each time.
   std::optional<client::ReportBackup> on_finished(const client::BackupJob& job, const JobOutcome& outcome, Time now);
@@ -44,6 +47,7 @@ class JobQueue {
     std::uint32_t attempts = 0;
   };
   std::map<Key, Entry> entries_;
+  std::set<std::string> busy_endpoints_;
 };
 
 }  // namespace sd::backup

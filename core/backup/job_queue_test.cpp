@@ -25,8 +25,21 @@ class BackupJobs : public ::testing::Test {
 TEST_F(BackupJobs, SavesComeFirstButDoNotStarveRemovals) {
   offered = {job(1, true), job(5)};
   EXPECT_EQ(next_run(0), 5u);
+  queue.on_finished(job(5), {}, 0);
   offered = {job(1, true), job(6)};
   EXPECT_EQ(next_run(1), 1u);
+}
+
+TEST_F(BackupJobs, EachEndpointRunsOneAtATime) {
+  offered = {job(1), job(2), job(3)};
+  offered[0].destination = "s3+http://silent/bucket/a";
+  offered[1].destination = "s3+http://silent/bucket/b";
+  offered[2].destination = "s3+http://silent:81/bucket/a";
+  EXPECT_EQ(next_run(0), 1u);
+  EXPECT_EQ(next_run(0), 3u);
+  EXPECT_EQ(next_run(0), 0u);
+  queue.on_finished(offered[0], {"timed out"}, 0);
+  EXPECT_EQ(next_run(0), 2u);
 }
 
 TEST_F(BackupJobs, RetriesBackOffUpToALimit) {

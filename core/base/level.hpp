@@ -95,6 +95,10 @@ inline constexpr Level moved_log_level = 5;
 inline constexpr Level parts_level = 5;
 // A member can return without its cluster log: docs/design/lost-state.md.
 inline constexpr Level rebuild_level = 5;
+// Mirrors and schedules verify their copies, and mirrors send by blocks: docs/design/mirror.md.
+inline constexpr Level repairs_level = 5;
+// A failback keeps unsent VDIs, a protected VDI never shrinks, and an extra run of a schedule is kept.
+inline constexpr Level keeping_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -249,6 +249,15 @@
   X(mirror_unflushed_progress, "the progress of a transfer is recorded before a flush")                               \
   X(mirror_loses_last_writes, "a planned switch-over skips the final snapshot")                                       \
   X(mirror_merges_primaries, "a promoted side accepts a transfer")                                                    \
+  X(mirror_ignores_damage, "a mirror takes no note of lost blocks")                                                   \
+  X(mirror_never_verifies, "no transfer compares unchanged objects")                                                  \
+  X(mirror_hands_over_damage, "a planned switch-over ends on a damaged copy")                                         \
+  X(mirror_resumes_after_erase, "a transfer is resumed while an object is trimmed for a repair")                      \
+  X(mirror_skips_checksum, "the target applies a write that was damaged on the way")                                  \
+  X(mirror_trashes_unsent, "a failback trashes a VDI that the peer never had")                                        \
+  X(mirror_forgets_seed, "a resumed transfer takes a seeded staging VDI for an empty one")                            \
+  X(changes_ignore_shrink, "the search for changes misses what a shrink has cut off")                                 \
+  X(changes_newest_first, "the search for changes misses blocks that move to a child")                                \
   X(mirror_sends_everything, "unchanged blocks are sent")                                                             \
   X(name_taken_twice, "two nodes get the same name")                                                                  \
   X(rack_ignored, "copies are spread over nodes, whatever the failure domain of the pool")                            \

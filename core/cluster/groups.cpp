@@ -182,7 +182,7 @@ Objection objection(const State& state, const RollbackGroup& rollback) {
     const std::string& name = find_target(state, id)->name;
     const Vdi* vdi = state.find(name);
     if (!vdi) return no_such_vdi(name);
-    if (Objection no = change_objection(state, *vdi, Change::roll_back)) return no;
+    if (Objection no = rollback_objection(state, *vdi, *find_target(state, id), rollback.keep_s != 0)) return no;
     if (Objection no = lock_objection(*vdi); no && !rollback.force) return no;
     add_growth(state, *vdi, find_target(state, id)->size, growth);
     if (rollback.keep_s == 0) continue;

@@ -62,6 +62,14 @@ Objection change_objection(const State& state, const Vdi& vdi, Change change) {
   return {};
 }
 
+Objection rollback_objection(const State& state, const Vdi& vdi, const Vdi& snapshot, bool keeps) {
+  if (Objection no = change_objection(state, vdi, Change::roll_back)) return no;
+  if (state.level < keeping_level || !vdi.is_protected || snapshot.size >= vdi.size || keeps) return {};
+  return {Status::read_only, in_quotes(vdi.name) +
+                                 " is protected, and the rollback would shrink it; pass --trash to keep its current "
+                                 "state, or run `dog vdi unprotect`"};
+}
+
 Objection no_such_vdi(const std::string& name) {
   return {Status::not_found, "no VDI is named " + in_quotes(name) + "; see `dog vdi list`"};
 }

@@ -22,6 +22,8 @@ Objection freeze_objection(const Vdi& vdi);
 Objection lock_objection(const Vdi& vdi);
 // The VDI or snapshot is protected, in the trash, read-only, or needed by a mirror.
 Objection change_objection(const State& state, const Vdi& vdi, Change change);
+// As change_objection. `keeps`: the former state goes to the trash.
+Objection rollback_objection(const State& state, const Vdi& vdi, const Vdi& snapshot, bool keeps);
 // For copy_to_trash. Adds to `needed`, which the caller checks.
 Objection keep_objection(const State& state, const Vdi& vdi, std::uint32_t keep_s, TableSpace& needed);
 Objection no_such_vdi(const std::string& name);

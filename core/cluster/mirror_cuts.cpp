@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "core/cluster/lineage.hpp"
 #include "core/cluster/time_text.hpp"
@@ -154,7 +155,7 @@ void take_cut(State& state, std::uint64_t index, Mirror& mirror) {
   vdis.reserve(mirror.vdis.members.size());
   for (const auto& [name] : mirror.vdis.members) vdis.push_back(state.find(name));
   cut_together(state, index, vdis, mirror_tag(mirror.next_serial));
-  mirror.cuts.push_back({mirror.next_serial, state.clock, true});
+  mirror.cuts.push_back({mirror.next_serial, state.clock, true, begin_verification(state, mirror)});
   mirror.next_serial += 2;
   mirror.cut_wanted = false;
 }
@@ -167,7 +168,8 @@ void drop_cut(State& state, std::uint64_t index, Mirror& mirror, std::size_t pos
 }
 
 void supersede_cuts(Mirror& mirror) {
-  for (MirrorCut& cut : mirror.cuts) cut.unsent = false;
+  for (MirrorCut& cut : mirror.cuts)
+    if (std::exchange(cut.unsent, false) && cut.verifies.is_whole()) mirror.verify_wanted = mirror.sends();
   mirror.cut_wanted = mirror.sends();
 }
 

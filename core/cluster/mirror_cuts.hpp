@@ -36,6 +36,22 @@ Objection key_objection(const Mirror& mirror, const std::string& key);
 bool has_effect(const State& state, const GreetMirror& greet);
 bool has_effect(const State& state, const ReportMirror& report);
 
+// --- mirror_damage.cpp
+
+// For a cut that is being taken: what its transfer is to verify.
+MirrorSpan begin_verification(const State& state, Mirror& mirror);
+// The peer has confirmed the cut.
+void end_verification(const State& state, Mirror& mirror, const MirrorCut& cut);
+std::vector<std::string> damaged_members(const Mirror& mirror);
+
+// --- mirror_seeds.cpp
+
+// At the primary, for a VDI of the cut without a base: a VDI that shares data with it and that the peer has, or gets
+// earlier in that transfer. Empty if there is none.
+std::string similar_vdi(const State& state, const Mirror& mirror, const std::string& vdi, std::uint64_t serial);
+// Another mirror is making the first copy of data that this one's first copy can then share.
+bool waits_for_seed(const State& state, const Mirror& mirror, std::uint64_t serial);
+
 // --- mirror_transfer.cpp
 
 Objection transfer_ended();

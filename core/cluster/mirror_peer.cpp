@@ -38,6 +38,7 @@ void acknowledge_cuts(State& state, std::uint64_t index, Mirror& mirror) {
   while (mirror.cuts.front().serial != common) drop_cut(state, index, mirror, 0);
   mirror.current = common;
   if (!std::exchange(mirror.cuts.front().unsent, false)) return;
+  end_verification(state, mirror, mirror.cuts.front());
   mirror.last = mirror.peer.last;
   ++mirror.transfers;
   mirror.error.clear();

@@ -1,8 +1,10 @@
 // A transfer at the secondary: its staging VDIs, and the switch to the new cut.
 #include <algorithm>
 #include <ranges>
+#include <utility>
 
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/degradation.hpp"
 #include "core/cluster/mirror_cuts.hpp"
 #include "core/cluster/perform.hpp"
 #include "core/cluster/redundancy.hpp"
@@ -72,6 +74,30 @@ Objection copies_quota_objection(const State& state, const MirrorTransfer& trans
   return quota_objection(state, needed);
 }
 
+std::uint32_t replaced_keep_s(const State& state) { return std::max(state.trash.keep_s, default_trash_keep_s); }
+
+// What the switch would cost this copy.
+Objection loss_objection(const State& state, const Vdi& copy, const MirroredVdi& original, const MirrorManifest& cut,
+                         TableSpace& needed) {
+  if (state.level < keeping_level) return {};
+  if (copy.is_protected && original.size < copy.size)
+    return {Status::read_only, "the transfer would shrink VDI " + in_quotes(copy.name) +
+                                   ", which is protected on the target; `dog vdi unprotect` there lifts that"};
+  if (original.incremental && snapshot_in_cut(state, copy.name, cut.base)) return {};
+  return keep_objection(state, copy, replaced_keep_s(state), needed);
+}
+
+// The peer gives up its role when the final cut is confirmed.
+Objection unreachable_objection(const State& state, const MirrorTransfer& transfer) {
+  if (state.level < repairs_level || !transfer.manifest.is_final) return {};
+  const ShortfallFinder finder = shortfall_finder(state, Horizon::after_recovery);
+  for (std::size_t i = 0; finder && i < transfer.manifest.vdis.size(); ++i)
+    if (const auto has = finder(*state.find(transfer.staging_name(i))); has && has->available < has->wanted.data)
+      return {Status::not_enough_nodes, "nodes of the target are down, so its copy of VDI " +
+                                            in_quotes(transfer.manifest.vdis[i].name) + " may be unreadable"};
+  return {};
+}
+
 // Checked before the first byte is sent, and again at the switch.
 Objection switch_objection(const State& state, const Mirror& mirror, const MirrorManifest& manifest) {
   TableSpace needed{.entries = 2 * manifest.vdis.size()};
@@ -82,6 +108,7 @@ Objection switch_objection(const State& state, const Mirror& mirror, const Mirro
               "a VDI named " + in_quotes(vdi.name) + " already exists on the target; rename or delete it"};
     if (!redundancy_of_copy(state, vdi))
       return {Status::not_enough_nodes, "the target has too few failure domains for VDI " + in_quotes(vdi.name)};
+    if (Objection no = copy ? loss_objection(state, *copy, vdi, manifest, needed) : Objection{}) return no;
     const auto replaced = static_cast<std::size_t>(copy ? std::ranges::distance(attributes_of_copy(state, *copy)) : 0);
     needed.attributes += vdi.attributes.size() - std::min(vdi.attributes.size(), replaced);
     if (!copy && vdi.has_acl) ++needed.access_lists;
@@ -104,8 +131,10 @@ Objection staging_objection(const State& state, const MirrorTransfer& transfer) 
   return {};
 }
 
-void add_staging_vdi(State& state, MirrorTransfer& transfer, std::size_t position) {
+void add_staging_vdi(State& state, Mirror& mirror, std::size_t position) {
+  MirrorTransfer& transfer = mirror.transfer;
   MirroredVdi& original = transfer.manifest.vdis[position];
+  if (mirror.checking.covers({{original.name}, MirrorDamage::index})) original.incremental = false;
   const Vdi* base = original.incremental ? snapshot_in_cut(state, original.name, transfer.manifest.base) : nullptr;
   original.incremental = base != nullptr;
   next_identity(state);
@@ -135,7 +164,7 @@ void switch_copy(State& state, std::uint64_t index, const MirrorTransfer& transf
   const MirroredVdi& original = transfer.manifest.vdis[position];
   // Without a common base, the name may have passed to an unrelated VDI.
   if (const Vdi* old = state.find(original.name); old && !original.incremental) {
-    const std::uint32_t keep_s = std::max(state.trash.keep_s, default_trash_keep_s);
+    const std::uint32_t keep_s = replaced_keep_s(state);
     TableSpace needed{.entries = 2 * max_group_members};
     for (const MirroredVdi& each : transfer.manifest.vdis) {
       needed.attributes += each.attributes.size();
@@ -172,15 +201,17 @@ void copy_mirrored_group(State& state, Mirror& mirror, const std::string& name) 
 void switch_to_cut(State& state, std::uint64_t index, Mirror& mirror) {
   const MirrorTransfer& transfer = mirror.transfer;
   const MirrorManifest& manifest = transfer.manifest;
+  // The peer cannot have removed a member that it never had. After a failback this is its only copy.
+  std::vector<VdiName> shared = mirror.vdis.members;
+  if (state.level >= keeping_level && !SD_BUG(mirror_trashes_unsent))
+    std::erase_if(shared, [&](const VdiName& name) { return !snapshot_in_cut(state, name.text, manifest.base); });
   for (std::size_t i = 0; i < manifest.vdis.size(); ++i) switch_copy(state, index, transfer, i);
   while (!mirror.cuts.empty()) drop_cut(state, index, mirror, 0);
-  const std::vector<VdiName> before = mirror.vdis.members;
   set_members(state, index, mirror, names_in(manifest));
   // If the trash refuses a former member, it stays as an ordinary VDI.
-  for (const auto& [name] : before)
+  for (const auto& [name] : shared)
     if (!has_member(mirror, name))
-      perform(state, index,
-              TrashVdi{state.find(name)->disk(), false, std::max(state.trash.keep_s, default_trash_keep_s)});
+      perform(state, index, TrashVdi{state.find(name)->disk(), false, replaced_keep_s(state)});
   copy_mirrored_group(state, mirror, manifest.group.text);
 
   mirror.cuts.push_back({manifest.serial, {manifest.taken_s, transfer.since.uptime_ms}});
@@ -228,11 +259,14 @@ Objection objection(const State& state, const BeginTransfer& begin) {
 Result perform(State& state, std::uint64_t index, const BeginTransfer& begin) {
   if (const Objection no = objection(state, begin)) return {no.status};
   Mirror& mirror = state.mirrors.by_name.at(begin.manifest.mirror.text);
-  if (!resumes_transfer(begin.manifest, mirror.transfer.manifest)) {
+  const bool lost_index = mirror.damage.has_index();
+  if (lost_index) mirror.checking.add(std::exchange(mirror.damage, {}));
+  if (!resumes_transfer(begin.manifest, mirror.transfer.manifest) || lost_index ||
+      (mirror.transfer.erased && !SD_BUG(mirror_resumes_after_erase))) {
     end_transfer(state, index, mirror);
     mirror.transfer = {0, index, state.clock, begin.manifest};
     mirror.min_serial = begin.manifest.serial;
-    for (std::size_t i = 0; i < begin.manifest.vdis.size(); ++i) add_staging_vdi(state, mirror.transfer, i);
+    for (std::size_t i = 0; i < begin.manifest.vdis.size(); ++i) add_staging_vdi(state, mirror, i);
   }
   mirror.transfer.ticket = begin.ticket;
   mirror.transfer.manifest.term = begin.manifest.term;
@@ -247,15 +281,24 @@ Objection objection(const State& state, const AdvanceTransfer& advance) {
   if (advance.progress.objects < transfer.progress.objects || advance.progress.objects > transfer.manifest.objects())
     return {Status::invalid, "the progress of the transfer is out of range"};
   if (Objection no = staging_objection(state, transfer)) return no;
+  if (Objection no = unreachable_objection(state, transfer)) return no;
   return switch_objection(state, *mirror, transfer.manifest);
 }
 
 Result perform(State& state, std::uint64_t index, const AdvanceTransfer& advance) {
   if (const Objection no = objection(state, advance)) return {no.status};
   Mirror& mirror = state.mirrors.by_name.at(advance.name.text);
-  mirror.transfer.progress = advance.progress;
+  MirrorTransfer& transfer = mirror.transfer;
+  // A late repeat of an earlier command says nothing about the current batch.
+  if (advance.progress.objects > transfer.progress.objects) transfer.erased = false;
+  transfer.progress = advance.progress;
   mirror.error.clear();
-  if (advance.progress.objects == mirror.transfer.manifest.objects() || SD_BUG(mirror_commits_early))
+  if (advance.progress.objects < transfer.manifest.objects() && !SD_BUG(mirror_commits_early)) return {};
+  if (std::exchange(transfer.repairs, false)) mirror.checking = {};
+  std::erase_if(mirror.checking.objects, [](const auto& each) { return each.second == MirrorDamage::index; });
+  if (transfer.manifest.is_final && mirror.is_damaged() && !SD_BUG(mirror_hands_over_damage))
+    transfer.progress.objects = transfer.seeded_until = 0;  // the next attempt repairs it
+  else
     switch_to_cut(state, index, mirror);
   return {};
 }

@@ -6,6 +6,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/lineage.hpp"
 #include "core/cluster/mirror_cuts.hpp"
+#include "core/cluster/perform.hpp"
 #include "core/cluster/time_text.hpp"
 #include "core/cluster/vdi_name.hpp"
 
@@ -47,6 +48,10 @@ Objection sending_objection(const State& state, const Mirror& mirror) {
 Objection promotion_objection(const Mirror& mirror, bool force) {
   if (mirror.vdis.members.empty())
     return {Status::invalid, "mirror " + in_quotes(mirror.name) + " has not received a whole snapshot yet"};
+  if (!force && mirror.promotable && mirror.is_damaged())
+    return {Status::invalid, "this cluster has lost blocks of mirror " + in_quotes(mirror.name) +
+                                 " since the demotion; promote the other cluster with --force and demote it again, "
+                                 "or use --force here and accept the loss"};
   if (force || mirror.promotable || mirror.role == MirrorRole::primary) return {};
   if (mirror.role == MirrorRole::demoting)
     return {Status::invalid, "the other cluster may have been promoted since the demotion; if not, use --force"};
@@ -82,6 +87,9 @@ void begin_mirror_term(State& state, std::uint64_t index, Mirror& mirror, Mirror
 void discard_changes(State& state, std::uint64_t index, Mirror& mirror) {
   begin_mirror_term(state, index, mirror, MirrorRole::secondary);
   for (const auto& [name] : mirror.vdis.members) {
+    // The guest has moved to the other cluster, so its holder here must not write again after a switch-over.
+    if (const Vdi& vdi = *state.find(name); state.level >= keeping_level && !state.holders_of(vdi).current.empty())
+      perform(state, index, UnlockDisk{vdi.vid, vdi.known_as, vdi.lock.since()});
     copy_to_trash(state, index, name, discarded_keep_s(state));
     next_identity(state);
     if (const Vdi* snapshot = snapshot_in_cut(state, name, mirror.current))
@@ -103,6 +111,9 @@ Objection objection(const State& state, const SetMirror& set) {
     return no_such_mirror(name);
   }
   if (Objection no = policy_objection(set.policy)) return no;
+  if (Objection no = level_objection(state, repairs_level); no && set.verify_every_s != 0) return no;
+  if (set.verify_every_s > max_verify_every_s)
+    return {Status::invalid, "the period of the verification must be at most " + duration_text(max_verify_every_s)};
   if (Objection no = remote_objection(set.remote); no && (!known || set.remote != known->remote)) return no;
   if (!changes_members(set)) return {};
   const Mirror fresh;
@@ -127,6 +138,11 @@ Result perform(State& state, std::uint64_t index, const SetMirror& set) {
   mirror.policy = set.policy;
   mirror.remote = set.remote;
   mirror.paused = set.paused;
+  if (set.verify_every_s != 0) {
+    mirror.verify_at_s =
+        static_cast<std::uint32_t>(std::uint64_t{mirror.verify_at_s} * set.verify_every_s / mirror.verify_period_s());
+    mirror.verify_every_s = set.verify_every_s;
+  }
   if (changes_members(set)) {
     mirror.vdis.name = set.vdis.name;
     set_members(state, index, mirror, wanted_members(state, set.vdis));
@@ -146,6 +162,7 @@ Objection objection(const State& state, const ControlMirror& control) {
   using enum ControlMirror::Action;
   const Mirror* mirror = find_mirror(state, control.name.text);
   if (!mirror) return no_such_mirror(control.name.text);
+  if (Objection no = level_objection(state, repairs_level); no && control.verify) return no;
   const bool primary = mirror->role == MirrorRole::primary;
   switch (control.action) {
     case sync: return sending_objection(state, *mirror);
@@ -163,6 +180,7 @@ Result perform(State& state, std::uint64_t index, const ControlMirror& control) 
   using enum ControlMirror::Action;
   if (const Objection no = objection(state, control)) return {no.status};
   Mirror& mirror = state.mirrors.by_name.at(control.name.text);
+  if (control.verify && mirror.role == MirrorRole::primary) mirror.verify_wanted = true;
   switch (control.action) {
     case sync:
       if (control.force) supersede_cuts(mirror);

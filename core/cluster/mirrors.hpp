@@ -16,6 +16,7 @@ inline constexpr std::size_t max_mirror_addresses = 16;
 inline constexpr std::size_t max_mirror_error = 1024;
 inline constexpr std::size_t max_mirror_manifest = limits::max_command - 1024;
 inline constexpr std::uint64_t min_mirror_rate = limits::block_size;
+inline constexpr std::uint32_t default_verify_every_s = 30 * 86'400, max_verify_every_s = 366 * 86'400;
 
 // Of the tags of a mirror's snapshots and the names of its staging VDIs. No client can create such a name.
 inline constexpr std::string_view mirror_prefix = ".mirror/";
@@ -117,12 +118,42 @@ struct MirrorManifest {
   }
 };
 
+// Objects of a mirror's VDIs in which this cluster has met lost blocks.
+struct MirrorDamage {
+  static constexpr std::size_t max_objects = 64;
+  static constexpr std::uint32_t index = UINT32_MAX;  // stands for the VDI's index, which only a full copy replaces
+  using Object = std::pair<VdiName, std::uint32_t>;
+  std::vector<Object> objects = {};
+  bool anywhere = false;  // there are more, or their places are unknown
+  bool empty() const { return objects.empty() && !anywhere; }
+  bool covers(const Object& object) const;
+  bool has_index() const;
+  void add(const Object& object);
+  void add(const MirrorDamage& other);
+  static void fields(auto& d, auto& f) {
+    f.list(d.objects, max_objects);
+    f(d.anywhere);
+  }
+};
+
+// A part of the objects of a cut, from `from / of` to `to / of` of them.
+struct MirrorSpan {
+  std::uint32_t from = 0, to = 0, of = 0;  // 0: none
+  bool is_whole() const { return of != 0 && from == 0 && to == of; }
+  static void fields(auto& s, auto& f) {
+    f(s.from, s.to, s.of);
+    f.demand(s.from <= s.to && s.to <= s.of && s.of <= max_verify_every_s);
+  }
+};
+
 // The snapshots MEMBER@mirror_tag(serial). Equal serials mean equal contents on both sides.
 struct MirrorCut {
   std::uint64_t serial = 0;
-  Clock at = {};        // wall time of the side that took it; our uptime when we took it or first heard of it
-  bool unsent = false;  // to be sent; the peer may have it already
+  Clock at = {};             // wall time of the side that took it; our uptime when we took it or first heard of it
+  bool unsent = false;       // to be sent; the peer may have it already
+  MirrorSpan verifies = {};  // its transfer compares these objects, changed or not
   static void fields(auto& c, auto& f) { f(c.serial, c.at, c.unsent); }
+  static void tagged_fields(auto& c, auto& f) { f.at(4)(c.verifies); }
 };
 
 struct MirrorTransfer {
@@ -131,8 +162,12 @@ struct MirrorTransfer {
   Clock since = {};
   MirrorManifest manifest = {};
   MirrorProgress progress = {};
+  bool repairs = false;            // its agent was told of Mirror::checking before any progress
+  bool erased = false;             // see EraseInTransfer
+  std::uint64_t seeded_until = 0;  // the end of the last VDI that began as a clone: see SeedTransfer
   std::string staging_name(std::size_t vdi) const { return mirror_tag(index) + "-" + std::to_string(vdi); }
   static void fields(auto& t, auto& f) { f(t.ticket, t.index, t.since, t.manifest, t.progress); }
+  static void tagged_fields(auto& t, auto& f) { f.at(6)(t.repairs, t.erased, t.seeded_until); }
 };
 
 struct Mirror {
@@ -163,6 +198,15 @@ struct Mirror {
   std::uint64_t transfers = 0;
   std::string error;
 
+  std::uint32_t verify_every_s = 0;  // 0: default_verify_every_s
+  std::uint32_t verify_at_s = 0;     // how far the current pass has come, in that period
+  std::uint64_t verified_s = 0;      // wall time at which the last pass ended
+  bool verify_wanted = false;        // the next cut verifies everything
+  // A transfer begins by moving `damage` to `checking`, and ends by clearing that. Later damage thus stays.
+  MirrorDamage damage, checking;
+
+  std::uint32_t verify_period_s() const { return verify_every_s != 0 ? verify_every_s : default_verify_every_s; }
+  bool is_damaged() const { return !damage.empty() || !checking.empty(); }
   bool sends() const { return role != MirrorRole::secondary; }
   bool split() const { return sends() && peer_heard && peer.role != MirrorRole::secondary; }
   static void fields(auto& m, auto& f) {
@@ -173,6 +217,9 @@ struct Mirror {
     f(m.current, m.next_serial, m.cut_wanted, m.created, m.peer, m.peer_heard, m.peer_key);
     f(m.transfer, m.min_serial, m.promotable, m.last, m.transfers);
     f.text(m.error, max_mirror_error);
+  }
+  static void tagged_fields(auto& m, auto& f) {
+    f.at(30)(m.verify_every_s, m.verify_at_s, m.verified_s, m.verify_wanted, m.damage, m.checking);
   }
 };
 
@@ -191,9 +238,11 @@ struct SetMirror {
   MirrorPolicy policy = {};
   MirrorRemote remote = {};
   bool paused = false, forget_peer = false, recheck_peer = false;
+  std::uint32_t verify_every_s = 0;  // 0: no change
   static void fields(auto& c, auto& f) {
     f(c.name, c.new_id, c.vdis, c.policy, c.remote, c.paused, c.forget_peer, c.recheck_peer);
   }
+  static void tagged_fields(auto& c, auto& f) { f.at(9)(c.verify_every_s); }
 };
 
 struct ControlMirror {
@@ -201,10 +250,12 @@ struct ControlMirror {
   VdiName name;
   Action action = Action::sync;
   bool force = false;  // of sync: restart; of demote: discard
+  bool verify = false;
   static void fields(auto& c, auto& f) {
     f(c.name, c.force);
     f.choice(c.action, Action::remove);
   }
+  static void tagged_fields(auto& c, auto& f) { f.at(4)(c.verify); }
 };
 
 // --- Commands of agents. `key` is the name of the sender's mirror key, and empty for an admin.
@@ -244,6 +295,39 @@ struct AdvanceTransfer {
   static void fields(auto& c, auto& f) { f(c.name, c.ticket, c.progress); }
 };
 
+// The transfer takes on the known damage, unless it has made progress already.
+struct BeginRepairs {
+  VdiName name;
+  std::uint64_t ticket = 0;
+  static void fields(auto& c, auto& f) { f(c.name, c.ticket); }
+};
+
+// The agent is about to trim an object and write it again. Unlike a write, that trim would be harmful if it came late,
+// or if the writes did not follow. So until the next AdvanceTransfer, another attempt starts with new staging VDIs.
+struct EraseInTransfer {
+  VdiName name;
+  std::uint64_t ticket = 0;
+  static void fields(auto& c, auto& f) { f(c.name, c.ticket); }
+};
+
+// The staging VDI at which the transfer stands begins again, as a clone of a similar VDI instead of empty. It does
+// nothing unless `like` is earlier in the transfer, or a copy of the same peer.
+struct SeedTransfer {
+  VdiName name;
+  std::uint64_t ticket = 0, object = 0;  // the first one of that VDI
+  VdiName like = {};
+  static void fields(auto& c, auto& f) { f(c.name, c.ticket, c.object, c.like); }
+};
+
+// --- From any node
+
+// An object has lost blocks. The mirrors whose VDIs may read it take note.
+struct NoteDamage {
+  std::uint64_t oid = 0;
+  static void fields(auto& c, auto& f) { f(c.oid); }
+};
+bool has_effect(const State& state, const NoteDamage& note);
+
 struct Result;
 Objection objection(const State& state, const SetMirror& set);
 Objection objection(const State& state, const ControlMirror& control);
@@ -257,6 +341,10 @@ Result perform(State& state, std::uint64_t index, const GreetMirror& greet);
 Result perform(State& state, std::uint64_t index, const ReportMirror& report);
 Result perform(State& state, std::uint64_t index, const BeginTransfer& begin);
 Result perform(State& state, std::uint64_t index, const AdvanceTransfer& advance);
+Result perform(State& state, std::uint64_t index, const BeginRepairs& begin);
+Result perform(State& state, std::uint64_t index, const EraseInTransfer& erase);
+Result perform(State& state, std::uint64_t index, const NoteDamage& note);
+Result perform(State& state, std::uint64_t index, const SeedTransfer& seed);
 
 // Whether a Tick with this clock would take a cut, and taking it.
 bool mirrors_due(const State& state, const Clock& now);

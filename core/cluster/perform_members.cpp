@@ -193,6 +193,8 @@ Result perform(State& state, std::uint64_t index, const GiveUp&) {
   for (auto& [id, member] : state.members)
     if (!member.up) member.placed = false;
   state.forced_at = index;
+  if (state.level >= repairs_level)
+    for (auto& [name, mirror] : state.mirrors.by_name) mirror.damage.anywhere = true;
   begin_epoch(state, index, true);
   return {};
 }

@@ -172,7 +172,7 @@ Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
   if (!vdi || !vdi->is_disk() || !snapshot || !snapshot->is_snapshot()) return {Status::not_found};
   if (snapshot->name != vdi->name) return {Status::invalid};
   if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
-  if (const Objection no = change_objection(state, *vdi, Change::roll_back)) return {no.status};
+  if (const Objection no = rollback_objection(state, *vdi, *snapshot, false)) return {no.status};
   if (const Objection no = growth_objection(state, *vdi, snapshot->size)) return {no.status};
   return {Status::ok, roll_back(state, index, *vdi, *snapshot).vid};
 }

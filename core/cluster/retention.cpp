@@ -28,6 +28,12 @@ std::uint8_t enter_tiers(ByTier<Clock>& latest, const Clock& now, std::uint32_t 
   return static_cast<std::uint8_t>(tiers);
 }
 
+std::uint8_t finest_kept_tier(const Retention& keep) {
+  for (std::size_t tier = 0; tier < keep.size(); ++tier)
+    if (keep[tier] != 0) return static_cast<std::uint8_t>(1u << tier);
+  return 0;
+}
+
 std::uint64_t shortest_keep_s(const Retention& keep, std::uint32_t every_s) {
   std::uint64_t shortest = max_duration_s;
   for (std::size_t tier = 0; tier < keep.size(); ++tier)

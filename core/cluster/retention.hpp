@@ -28,6 +28,8 @@ struct TieredRun {
 
 // The tiers of a run at `now`. Updates `latest`, the time of the last run of each tier.
 std::uint8_t enter_tiers(ByTier<Clock>& latest, const Clock& now, std::uint32_t every_s);
+// The bit of the tier with the shortest period that keeps any runs.
+std::uint8_t finest_kept_tier(const Retention& keep);
 // How long the shortest tier keeps a run.
 std::uint64_t shortest_keep_s(const Retention& keep, std::uint32_t every_s);
 // For each run, oldest first. The newest whole run is always kept.

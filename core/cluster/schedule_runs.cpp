@@ -94,7 +94,8 @@ bool is_ready(const State& state, const ScheduleRun& run) {
 }
 
 bool is_restorable(const State& state, const ScheduleRun& run) {
-  return run.stage == RunStage::saved || (run.stage == RunStage::local && run.tiers != 0 && is_ready(state, run));
+  if (run.stage == RunStage::saved) return run.damage.text.empty();
+  return (run.stage == RunStage::local && run.tiers != 0 && is_ready(state, run));
 }
 
 bool has_backup_jobs(const State& state) {

@@ -21,6 +21,9 @@ Objection settings_objection(const SetSchedule& set) {
   if (kept > max_kept_runs)
     return {Status::invalid, "a schedule keeps at most " + std::to_string(max_kept_runs) + " runs"};
   if (policy.destination.size() > max_schedule_text) return {Status::invalid, "the destination is too long"};
+  if (policy.verify_every_s != 0 && (policy.destination.empty() || policy.verify_every_s > max_duration_s))
+    return {Status::invalid,
+            "a verification period needs a destination, and is at most " + duration_text(max_duration_s)};
   if (!policy.credentials.empty() && (policy.destination.empty() || !valid_name(policy.credentials)))
     return {Status::invalid, "credentials are a file name without a directory, and need a destination"};
   return {};
@@ -48,6 +51,7 @@ Objection schedule_objection(const State& state, const VdiName& name) {
 
 Objection objection(const State& state, const SetSchedule& set) {
   if (Objection no = level_objection(state)) return no;
+  if (Objection no = level_objection(state, repairs_level); no && set.policy.verify_every_s != 0) return no;
   if (Objection no = settings_objection(set)) return no;
   if (!set.update) return creation_objection(state, set.name.text, set.policy);
   if (Objection no = schedule_objection(state, set.name)) return no;
@@ -85,7 +89,10 @@ Objection objection(const State& state, const RunSchedule& command) {
 
 Result perform(State& state, std::uint64_t index, const RunSchedule& command) {
   if (const Objection no = objection(state, command)) return {no.status};
-  start_run(state, index, state.schedules.at(command.name.text));
+  Schedule& schedule = state.schedules.at(command.name.text);
+  start_run(state, index, schedule);
+  // An extra run need not be the first of any period, and would then last only until the next run.
+  if (state.level >= keeping_level) schedule.runs.back().tiers |= finest_kept_tier(schedule.policy.keep);
   return {};
 }
 
@@ -102,6 +109,9 @@ Result perform(State& state, std::uint64_t index, const FinishBackup& finish) {
   if (run == schedule.runs.end() || run->stage != (finish.removal ? expired : pending)) return {};
   (finish.removal ? schedule.removal_error : schedule.error) = finish.error;
   if (!finish.error.empty()) return {};
+  for (const auto& [id, damage] : finish.verdicts)
+    if (const auto other = std::ranges::find(schedule.runs, id, &ScheduleRun::id); other != schedule.runs.end())
+      other->damage = damage;
   run->stage = finish.removal ? local : saved;
   prune_runs(state, index, schedule);
   return {};

@@ -19,6 +19,7 @@ struct SchedulePolicy {
   std::string destination = {};  // URL of an archive; empty: the snapshots stay in the cluster
   std::string credentials = {};  // name of a file on the nodes
   bool paused = false;
+  std::uint32_t verify_every_s = 0;  // of the archive; 0: the default
   static void fields(auto& p, auto& f) {
     f.text(p.vdi, limits::max_vdi_name);
     f.text(p.group, limits::max_vdi_name);
@@ -27,6 +28,7 @@ struct SchedulePolicy {
     f.text(p.credentials, limits::max_vdi_name);
     f(p.paused);
   }
+  static void tagged_fields(auto& p, auto& f) { f.at(20)(p.verify_every_s); }
 };
 
 struct ScheduleRun {
@@ -39,12 +41,14 @@ struct ScheduleRun {
   std::string tag;
   std::vector<DiskId> snapshots;    // all that the schedule may delete; some may be gone
   std::uint64_t held_until_ms = 0;  // uptime before which it is not pruned
+  VdiName damage = {};              // of a saved run; see FinishBackup
   static void fields(auto& r, auto& f) {
     f(r.id, r.at, r.tiers, r.held_until_ms);
     f.choice(r.stage, Stage::expired);
     f.text(r.tag, limits::max_vdi_name);
     f.list(r.snapshots, max_group_members);
   }
+  static void tagged_fields(auto& r, auto& f) { f.at(8)(r.damage); }
 };
 
 struct Schedule {
@@ -95,10 +99,14 @@ struct FinishBackup {
   std::uint64_t run = 0;
   bool removal = false;
   std::string error;  // empty: it succeeded
+  // The earlier runs whose state in the archive has changed, each with what is damaged there, or nothing.
+  static constexpr std::size_t max_verdicts = 128;
+  std::vector<std::pair<std::uint64_t, VdiName>> verdicts = {};
   static void fields(auto& c, auto& f) {
     f(c.schedule, c.run, c.removal);
     f.text(c.error, max_schedule_text);
   }
+  static void tagged_fields(auto& c, auto& f) { f.at(5).list(c.verdicts, max_verdicts); }
 };
 
 Objection schedule_objection(const State& state, const VdiName& name);  // it does not exist

@@ -27,6 +27,33 @@ TEST_F(Schedules, LeadersWithDifferentClocksRunAPeriodOnce) {
   EXPECT_TRUE(has("a@auto-20300107-000100") && has("a@auto-20300107-000200"));
 }
 
+TEST_F(Schedules, AnExtraRunIsKeptAsLongAsTheShortestTierKeepsRuns) {
+  ASSERT_EQ(run(SetSchedule{{"auto"}, {"a", "", {0, 2, 7}}, hour_s}), Status::ok);
+  for (int i = 0; i < 3; ++i) {
+    run(RunSchedule{{"auto"}});
+    pass(60);
+  }
+  const std::string second = "a@" + schedule().runs.at(1).tag;
+  pass(hour_s);
+  EXPECT_EQ(snapshots(), 4u);
+  pass(hour_s);
+  EXPECT_FALSE(has(second));
+}
+
+TEST_F(Schedules, ADamagedBackupReplacesNoOlderOne) {
+  every_minute(2, "s3+http://h/b");
+  for (std::size_t i = 0; i < 2; ++i) {
+    pass(60);
+    report(i, false);
+  }
+  pass(60);
+  run(FinishBackup{{"auto"}, schedule().runs.at(2).id, false, {}, {{schedule().runs.at(1).id, {"missing"}}}});
+  pass(30);
+  restart();
+  EXPECT_TRUE(is_restorable(state, schedule().runs.at(0)));
+  EXPECT_FALSE(is_restorable(state, schedule().runs.at(1)));
+}
+
 TEST_F(Schedules, AClockThatIsSetBackDoesNotStopTheRuns) {
   every_minute(100);
   run(Tick{monday_s - week_s, 0});

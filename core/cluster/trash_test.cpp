@@ -84,6 +84,16 @@ TEST_F(TrashCan, ProtectionOutlastsEveryChangeOfTheEntry) {
   EXPECT_EQ(run(DeleteVdi{id("a")}), Status::ok);
 }
 
+TEST_F(TrashCan, ARollbackShrinksAProtectedVdiOnlyIfItsStateIsKept) {
+  run(SnapshotVdi{id("a"), "small"});
+  seal_all();
+  run(ResizeVdi{id("a"), 2 * std::uint64_t{limits::object_size}});
+  run(SetVdi{id("a"), {.is_protected = true}});
+  expect_refused(RollbackVdi{id("a"), id("a@small")}, Status::read_only);
+  expect_refused(RollbackGroup{{id("a@small")}}, Status::read_only);
+  EXPECT_EQ(run(RollbackGroup{{id("a@small")}, false, hour_s}), Status::ok);
+}
+
 TEST_F(TrashCan, RandomCommandsKeepTheStateConsistent) {
   Random random(1);
   const auto draw = [&](std::size_t count) { return static_cast<std::uint32_t>(random.next() % count); };

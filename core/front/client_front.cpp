@@ -56,11 +56,15 @@ IoRequest ClientFront::io_of(client::IoRequest&& request) {
     case client::IoRequest::Kind::map: io.kind = IoRequest::Kind::map; break;
     case client::IoRequest::Kind::owners: io.kind = IoRequest::Kind::owners; break;
     case client::IoRequest::Kind::adopt: io.kind = IoRequest::Kind::adopt; break;
+    case client::IoRequest::Kind::blocks: io.kind = IoRequest::Kind::blocks; break;
+    case client::IoRequest::Kind::layers: io.kind = IoRequest::Kind::layers; break;
+    case client::IoRequest::Kind::pages: io.kind = IoRequest::Kind::pages; break;
   }
   io.vid = request.vid;
   io.offset = request.offset;
   io.length = request.length;
   io.fua = request.fua;
+  io.of_heir = request.of_heir;
   io.payload = std::move(request.data);
   return io;
 }

@@ -23,7 +23,8 @@ constexpr Time ask_again_after = seconds(1);
 
 bool counts_objects(IoRequest::Kind kind) {
   return kind == IoRequest::Kind::map || kind == IoRequest::Kind::check || kind == IoRequest::Kind::owners ||
-         kind == IoRequest::Kind::blocks || kind == IoRequest::Kind::layers || kind == IoRequest::Kind::adopt;
+         kind == IoRequest::Kind::blocks || kind == IoRequest::Kind::layers || kind == IoRequest::Kind::adopt ||
+         kind == IoRequest::Kind::pages;
 }
 
 bool is_refused_write(const cluster::Vdi& vdi, const IoRequest& request) {
@@ -32,7 +33,7 @@ bool is_refused_write(const cluster::Vdi& vdi, const IoRequest& request) {
 
 // Such an entry stays for its heirs, and loses whatever they do not share. It can still be checked.
 bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& request) {
-  return request.kind != IoRequest::Kind::check && state.hidden().contains(request.vid) &&
+  return request.kind != IoRequest::Kind::check && !request.of_heir && state.hidden().contains(request.vid) &&
          state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
 }
 // Such a gateway drops its clients' requests as soon as it finds out, and the clients may have been replaced by now.
@@ -334,7 +335,7 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
   message.exclusive = p.request.lock != 0;
   message.offset = p.request.offset;
   message.length = static_cast<std::uint32_t>(p.request.length);
-  message.of_client = p.asker == 0;
+  message.of_client = p.asker == 0 && !p.request.of_heir;  // release 0.2.0 denies clients every deleted snapshot
   message.of_heir = p.request.of_heir;
   message.watermark = p.request.watermark;
   message.fua = p.request.fua;
@@ -436,7 +437,7 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
   }
   // What is shorter or longer than asked for is no answer.
   const bool is_map = p.request.kind == IoRequest::Kind::map, is_owners = p.request.kind == IoRequest::Kind::owners,
-             is_blocks = p.request.kind == IoRequest::Kind::blocks;
+             is_blocks = p.request.kind == IoRequest::Kind::blocks || p.request.kind == IoRequest::Kind::pages;
   const std::uint64_t expected = is_map      ? (p.request.length + 7) / 8
                                  : is_owners ? p.request.length * ObjectMap::answer_size
                                  : is_blocks ? block_map_bytes

@@ -15,6 +15,7 @@
 #include "core/health/mirror_findings.hpp"
 #include "core/health/pool_findings.hpp"
 #include "core/health/schedule_status.hpp"
+#include "core/health/service_findings.hpp"
 #include "core/health/slow_findings.hpp"
 #include "core/space/fullness.hpp"
 
@@ -145,6 +146,10 @@ void Check::down(const cluster::Member& member) {
 void Check::protection() {
   add_schedule_findings(state_, report_.findings);
   add_mirror_findings(state_, report_.findings);
+  add_service_findings(state_, report_.findings);
+  for (const Finding& finding : status_.service_findings) report_.findings.push_back(finding);
+  for (const std::string& failure : status_.service_failures)
+    add(Severity::error, "SERVICE_FAILED", "node " + name_ + " retries to start a service: " + failure, self_);
 }
 
 void Check::members() {
@@ -398,8 +403,9 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
       const auto same = [&](const Finding& known) {
         if (known.code != finding.code) return false;
         // A node may say the same of several disks.
-        return finding.code == no_keys ||
-               (known.node == finding.node && (!finding.code.starts_with("DISK_") || known.text == finding.text));
+        return finding.code == no_keys || (known.node == finding.node &&
+                                           ((!finding.code.starts_with("DISK_") && finding.code != "SERVICE_FAILED") ||
+                                            known.text == finding.text));
       };
       if (finding.node != other.address && !is_about_a_peer(finding)) continue;
       if (std::ranges::none_of(joined.findings, same))

@@ -74,6 +74,13 @@ MirrorEntry mirror_status(const cluster::State& state, const cluster::Mirror& mi
   }
   entry.lag_s = mirror_age_s(current ? current->at : mirror.created, {wall_s, state.clock.uptime_ms});
   entry.lagging = entry.lag_s > entry.max_lag_s;
+  entry.verify_every_s = mirror.verify_period_s();
+  entry.verified_s = mirror.verified_s;
+  entry.damaged = damaged_members(mirror);
+  for (const auto& [name] : mirror.vdis.members)
+    if (!snapshot_in_cut(state, name, mirror.current)) entry.unsent.push_back(name);
+  for (const cluster::MirroredVdi& vdi : mirror.transfer.manifest.vdis)
+    if (!has_member(mirror, vdi.name)) entry.unsent.push_back(vdi.name);
   add_mirror_progress(state, mirror, entry);
   entry.error = mirror_error(state, mirror);
   entry.state = mirror_state(mirror, entry);
@@ -87,6 +94,12 @@ void add_mirror_findings(const cluster::State& state, std::vector<Finding>& find
       findings.push_back(
           {severity, code, "mirror " + cluster::in_quotes(entry.name) + " " + text, {}, {"mirror", entry.name}});
     };
+    if (!entry.damaged.empty())
+      add(Severity::warning, "MIRROR_DAMAGED",
+          "may have lost blocks of VDI " + cluster::in_quotes(entry.damaged.front()) +
+              (entry.damaged.size() > 1 ? " and others" : "") + " on this cluster; " +
+              (mirror.sends() ? "if the other cluster has them, a switch-over repairs them"
+                              : "the next transfer sends them again, if the primary has them"));
     if (entry.split)
       add(Severity::error, "MIRROR_SPLIT_BRAIN",
           "was promoted on both clusters, and transfers have stopped; run `dog mirror failback` on the side "

@@ -17,6 +17,14 @@ std::uint64_t overdue_runs(const cluster::State& state, const cluster::Schedule&
                                  state.clock.wall_s >= times.next_s() + cluster::hour_s);
 }
 
+bool is_damaged_backup(const cluster::ScheduleRun& run) {
+  return run.stage == cluster::ScheduleRun::Stage::saved && !run.damage.text.empty();
+}
+
+std::uint64_t damaged_runs(const cluster::Schedule& schedule) {
+  return static_cast<std::uint64_t>(std::ranges::count_if(schedule.runs, is_damaged_backup));
+}
+
 }  // namespace
 
 ScheduleEntry describe_schedule(const cluster::State& state, const cluster::Schedule& schedule) {
@@ -30,7 +38,9 @@ ScheduleEntry describe_schedule(const cluster::State& state, const cluster::Sche
                     .keep = {policy.keep.begin(), policy.keep.end()},
                     .destination = policy.destination,
                     .credentials = policy.credentials,
-                    .paused = policy.paused};
+                    .paused = policy.paused,
+                    .verify_every_s = policy.verify_every_s};
+  entry.damaged = damaged_runs(schedule);
   for (const cluster::ScheduleRun& run : schedule.runs) {
     if (!cluster::is_restorable(state, run)) continue;
     ++entry.kept;
@@ -53,6 +63,8 @@ ScheduleRunEntry describe_run(const cluster::State& state, const cluster::Schedu
     entry.state = "expired";
   else if (cluster::is_restorable(state, run))
     entry.state = "done";
+  else if (is_damaged_backup(run))
+    entry.state = "damaged";
   else if (cluster::is_running(state, run))
     entry.state = schedule.error.empty() ? "running" : "retrying";
   return entry;
@@ -60,10 +72,10 @@ ScheduleRunEntry describe_run(const cluster::State& state, const cluster::Schedu
 
 void add_schedule_findings(const cluster::State& state, std::vector<Finding>& findings) {
   constexpr std::size_t max_of_a_kind = 8;
-  std::size_t late = 0, failed = 0;
+  std::size_t late = 0, failed = 0, damaged = 0;
   for (const auto& [name, schedule] : state.schedules) {
     if (schedule.missed == 0 && schedule.error.empty() && schedule.removal_error.empty() &&
-        overdue_runs(state, schedule) == 0)
+        overdue_runs(state, schedule) == 0 && damaged_runs(schedule) == 0)
       continue;
     const ScheduleEntry entry = describe_schedule(state, schedule);
     const std::string subject = "schedule " + cluster::in_quotes(name);
@@ -77,6 +89,10 @@ void add_schedule_findings(const cluster::State& state, std::vector<Finding>& fi
     if (entry.missed > 0 && ++late <= max_of_a_kind)
       add("SCHEDULE_MISSED", " has missed " + std::to_string(entry.missed) + (entry.missed == 1 ? " run" : " runs") +
                                  (entry.obstacle.empty() ? "" : ": " + entry.obstacle));
+    if (entry.damaged > 0 && ++damaged <= max_of_a_kind)
+      add("BACKUP_DAMAGED", " has " + std::to_string(entry.damaged) +
+                                (entry.damaged == 1 ? " backup that is" : " backups that are") +
+                                " damaged or missing in the archive");
     if (!entry.error.empty() && ++failed <= max_of_a_kind)
       add("BACKUP_FAILED", " cannot update its backups: " + entry.error);
   }

@@ -20,8 +20,8 @@ constexpr std::size_t max_rounds = 4, max_rounds_per_remote = 3;
 // No round starts above this. The requests of ended rounds count until they are answered or time out.
 constexpr std::size_t max_in_flight = 256;
 
-// Empty if the request succeeded.
-std::string failure_text(const Destination& from, const client::ResponseResult& result) {
+// Nothing if the request succeeded. The message names the cluster.
+std::optional<client::Failure> failure_of(const Destination& from, const client::ResponseResult& result) {
   if (std::holds_alternative<client::Success>(result) || std::holds_alternative<client::Data>(result)) return {};
   client::Failure failure{client::SdError::unknown, "invalid reply"};
   if (const auto* worded = std::get_if<client::Failure>(&result)) failure = *worded;
@@ -30,7 +30,7 @@ std::string failure_text(const Destination& from, const client::ResponseResult& 
   std::string who = from.is_local() ? "source cluster" : "remote " + cluster::in_quotes(from.remote);
   if (failure.error == client::SdError::no_space) who += " is full";
   if (failure.error == client::SdError::no_support) who += " must be upgraded";
-  return who + ": " + failure.message;
+  return client::Failure{failure.error, who + ": " + failure.message};
 }
 
 }  // namespace
@@ -185,12 +185,16 @@ void Agent::on_reply(Time now, const Destination& from, client::SdResponse reply
   if (!entry) return;
   auto* data = std::get_if<client::Data>(&reply.result);
   std::string bytes = data ? std::move(data->bytes) : std::string();
-  if (const std::string why = failure_text(from, reply.result); !why.empty())
-    impl_->fail(now, *entry, why);
+  const auto failure = failure_of(from, reply.result);
+  const auto at = impl_->rounds_.find(entry->round);
+  if (at != impl_->rounds_.end() && failure)
+    at->second.round.on_refusal(*entry, *failure);
+  else if (at != impl_->rounds_.end())
+    at->second.round.on_reply(*entry, std::move(bytes));
+  else if (failure)
+    impl_->fail(now, *entry, failure->message);
   else if (entry->step == Step::poll)
     impl_->on_jobs(now, client::unpack<client::MirrorJobList>(bytes).value_or(client::MirrorJobList{}), effects);
-  else if (const auto at = impl_->rounds_.find(entry->round); at != impl_->rounds_.end())
-    at->second.round.on_reply(entry->step, entry->object, std::move(bytes));
   impl_->run(now, effects);
 }
 

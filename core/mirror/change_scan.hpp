@@ -1,46 +1,62 @@
-// Finds the objects of a cut that may differ from the base, from the indexes alone (core/cluster/sources.hpp).
+// Finds the objects that a transfer must handle, in ascending order: those that have changed, those that are due to be
+// verified, and those with known damage.
 #pragma once
+#include <array>
 #include <deque>
+#include <map>
 
 #include "core/api/mirror_wire.hpp"
 #include "core/mirror/query.hpp"
 
 namespace sd::mirror {
 
+struct Work {
+  std::uint64_t object = 0, length = 0;
+  Blocks in_cut = {}, in_base = {};  // see client::ChangedObject
+  bool verify = false;               // also compare the other blocks
+  bool lost_there = false;           // the target has lost blocks of it
+  bool seeded = false;               // the target has the data of another VDI, not of the base
+  Blocks changed() const { return in_cut | in_base; }
+};
+
 class ChangeScan {
  public:
-  // A VDI of `plan` without a base has base_size 0.
-  ChangeScan(client::MirrorPlan plan, std::uint64_t first) : plan_(std::move(plan)), scanned_(first) {}
+  // A VDI of `plan` without a base has base_size 0. There is no `target` below repairs_level.
+  ChangeScan(client::MirrorPlan plan, const client::MirrorTicket& ticket,
+             const std::optional<client::MirrorTarget>& target);
 
   const cluster::MirrorManifest& manifest() const { return plan_.manifest; }
-  // Every earlier object is unchanged or was taken.
-  std::uint64_t position() const { return found_.empty() ? scanned_ : found_.front().object; }
-  bool finished() const { return position() == manifest().objects(); }
-  bool waiting() const { return waiting_; }
+  // Every earlier object needs nothing or was taken.
+  std::uint64_t position() const;
+  bool finished() const { return position() == end_; }
+  bool waiting() const;
 
-  struct Taken {
-    std::uint64_t object = 0, length = 0;
-    unsigned reads = 0;  // 1 or 2; what they leave out is zeros
-  };
-  // Requests the reads of the next changed object. If none is known, it continues the scan instead.
-  std::optional<Taken> take(Queries& out);
-  bool on_sources(std::string_view reply);  // false: it is invalid
+  // The next object. If that is not known yet, it continues the scan instead.
+  std::optional<Work> take(Queries& out);
+  bool on_page(Step step, std::string_view reply);  // false: it is invalid
+  // Step::read or Step::read_base for these blocks of the object, as far as that snapshot has them.
+  Queries reads(Step step, const Work& work, const Blocks& blocks) const;
 
  private:
-  struct Change {
-    std::uint64_t object = 0;
-    bool in_cut = false, in_base = false;
+  // The objects that one kind of request reports.
+  struct List {
+    Step step = Step::changes;
+    std::uint64_t scanned = 0, end = 0;
+    std::deque<Work> found = {};
+    bool waiting = false;
   };
+
   std::string snapshot_name(std::size_t vdi, bool base) const;
-  client::VdiSources page_request(bool base) const;
+  std::uint64_t page_length(const List& list) const;
+  Query page_request(const List& list) const;
+  void add_damage(const cluster::MirrorDamage& damage, bool there);
 
   client::MirrorPlan plan_;
-  std::uint64_t scanned_;
-  std::deque<Change> found_;
-  // Of the page at `scanned_`: the sources of the cut, of the base, and of the cut again. Vids are reused, so a vid
-  // means the same entry in the first two only if it is still the source in the third.
-  std::vector<std::vector<Vid>> pages_;
-  bool waiting_ = false;
+  const std::uint64_t ticket_, first_;
+  std::uint64_t end_;  // before a VDI that is to be seeded, or after one that was
+  bool seeded_ = false;
+  std::array<List, 3> lists_;
+  std::map<std::uint64_t, bool> damaged_;  // true: at the target
 };
 
 }  // namespace sd::mirror

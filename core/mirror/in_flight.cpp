@@ -8,7 +8,7 @@ namespace sd::mirror {
 Request InFlight::add(Time now, const Destination& to, std::uint64_t round, const Query& query) {
   Connection& connection = connections_[to];
   if (connection.entries.empty()) connection.silent_since = now;
-  connection.entries[++last_id_] = {round, query.step, query.object, now};
+  connection.entries[++last_id_] = {{query.step, query.object, query.offset}, round, now};
   return {to, client::frame(client::encode_request({.id = last_id_}, query.request, query.data))};
 }
 

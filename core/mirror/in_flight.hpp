@@ -10,10 +10,8 @@ namespace sd::mirror {
 
 class InFlight {
  public:
-  struct Entry {
+  struct Entry : Subject {
     std::uint64_t round = 0;
-    Step step = Step::poll;
-    std::uint64_t object = 0;
     Time sent = 0;
   };
 

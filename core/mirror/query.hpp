@@ -13,25 +13,39 @@ enum class Step : std::uint8_t {
   // To the agent's own node:
   poll,
   report,
-  sources,
+  changes,
+  stored,
   read,
   read_base,
   // To the other cluster:
   hello,
   begin,
+  repairs,
+  seed,
+  stored_there,
+  block_digests,
+  erase,
   write,
   flush,
   digest,
+  probe,
   advance,
 };
 constexpr bool is_remote(Step step) { return step >= Step::hello; }
 
-// `step` and `object` come back with the reply.
+// What comes back with the reply to a query.
+struct Subject {
+  Step step = Step::poll;
+  std::uint64_t object = 0;
+  std::uint32_t offset = 0;
+};
+
 struct Query {
   Step step = Step::poll;
   client::SdRequest request;
   std::uint64_t object = 0;
   std::string data = {};
+  std::uint32_t offset = 0;
   std::size_t frame_size() const { return 4 + client::encode_request({}, request).size() + data.size(); }
 };
 using Queries = std::vector<Query>;

@@ -1,6 +1,6 @@
 // One contact with the other cluster about one mirror, and the transfer of the job's cut if it has one.
 //
-//   hello -> report -> begin -> (batch -> advance -> report)...
+//   hello -> report -> begin -> repairs -> ([seed] -> (batch -> advance -> report)...)...
 //
 // An earlier transfer can commit between hello and begin, which replaces the base. So before any VDI is sent in full,
 // hello and report are repeated, and begin too if the base has changed.
@@ -20,7 +20,8 @@ class Round {
 
   // Returns the requests to send. To be called at the start, after each input and at next_deadline().
   Queries run(Time now);
-  void on_reply(Step step, std::uint64_t object, std::string bytes);
+  void on_reply(const Subject& subject, std::string bytes);
+  void on_refusal(const Subject& subject, const client::Failure& failure);
   void on_failure(Step step, const std::string& why);
   void yield() { yielding_ = true; }  // ends the round after its current batch
   Time next_deadline() const { return transfer_ ? transfer_->next_deadline() : never; }
@@ -32,8 +33,10 @@ class Round {
   bool on_view(std::string_view bytes);
   bool on_plan(std::string_view bytes);
   bool on_ticket(std::string_view bytes);
+  bool on_target(Step step, std::string_view bytes);
   void greet();
-  void start_transfer();
+  void ask_for_repairs();
+  void start_transfer(const std::optional<client::MirrorTarget>& target);
   void report(const cluster::MirrorView& peer);
 
   const Options& options_;

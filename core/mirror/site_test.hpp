@@ -4,12 +4,13 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "core/admin/service.hpp"
 #include "core/base/runs.hpp"
 #include "core/compat/frames.hpp"
-#include "core/volume/object_map.hpp"
+#include "core/volume/layer.hpp"
 
 namespace sd::mirror::site_test {
 
@@ -18,14 +19,14 @@ using Image = std::pair<std::uint64_t, Blocks>;       // the size, and the block
 
 class Site final : public client::Backend {
  public:
-  explicit Site(std::uint64_t uuid, std::uint8_t zones) : random_(uuid) {
+  explicit Site(std::uint64_t uuid, std::uint8_t zones, Level level = newest_level) : random_(uuid) {
     for (std::uint8_t id = 1; id <= zones; ++id)
       apply(cluster::Join{{.id = id,
                            .incarnation = 1,
                            .address = Endpoint::v4(10, 0, 0, id, 7000),
                            .zone = id,
                            .vnodes = 8,
-                           .newest = newest_level}});
+                           .newest = level}});
     apply(cluster::Format{uuid});
     service_.open(1);
   }
@@ -65,7 +66,8 @@ class Site final : public client::Backend {
   // The error message, or nothing.
   std::string ask(const client::SdRequest& request, std::string_view data = {}, access::Role role = access::Role::admin,
                   const std::string& key = "peer") {
-    const auto reply = serve(client::frame(encode_request({}, request, data)), role, key);
+    const auto reply =
+        serve(client::frame(encode_request({.tagged = !has_positional_form(request)}, request, data)), role, key);
     const auto* failure = std::get_if<client::Failure>(&reply.result);
     return failure ? failure->message : "";
   }
@@ -84,6 +86,13 @@ class Site final : public client::Backend {
       if (log.find(vid)->frozen == 0) blocks = flushed_[vid];
   }
 
+  // In the entry from which the VDI reads it.
+  void lose_block(const std::string& name, std::uint64_t offset) {
+    for (const cluster::Vdi* vdi = log.find(name); vdi; vdi = log.find(vdi->parent))
+      if (written[vdi->vid].contains(offset)) return void(lost_.emplace(vdi->vid, offset));
+  }
+  bool is_readable(const std::string& name) { return lost_blocks(*log.find(name)).empty(); }
+
   const cluster::State& state() const override { return log; }
   NodeStatus status() const override { return {}; }
   std::uint8_t default_copies() const override { return 0; }
@@ -95,6 +104,8 @@ class Site final : public client::Backend {
   }
   std::uint64_t io(client::IoRequest request) override {
     Status result = Status::ok;
+    if (on_io) on_io(request);
+    if (meets_lost_block(request)) result = Status::io_error;
     if (!request.data.empty() && full) result = Status::no_space;
     if (!request.data.empty() && log.find(request.vid)->read_only) result = Status::read_only;
     work_.emplace_back([this, result, data = result == Status::ok ? perform(request) : Payload{}](auto& out) {
@@ -106,9 +117,54 @@ class Site final : public client::Backend {
   cluster::State log;
   std::map<Vid, Blocks> written;
   bool full = false;
+  bool writes_need_pieces = false;  // as with erasure coding, a write fails beside a lost block
   std::uint64_t read_bytes = 0;
+  std::function<void(const client::IoRequest&)> on_io;
 
  private:
+  std::map<std::uint64_t, Vid> lost_blocks(const cluster::Vdi& vdi) {
+    std::map<std::uint64_t, Vid> holders;
+    each_block(&vdi, [&](Vid vid, std::uint64_t at, const std::string&) { holders.emplace(at, vid); });
+    std::erase_if(holders, [&](const auto& each) { return !lost_.contains({each.second, each.first}); });
+    return holders;
+  }
+
+  // A node notes the damage that a read meets.
+  bool meets_lost_block(const client::IoRequest& request) {
+    const bool reads = request.kind == client::IoRequest::Kind::read;
+    if (!reads && (request.kind != client::IoRequest::Kind::write || !writes_need_pieces)) return false;
+    const std::uint64_t unit = reads ? limits::block_size : limits::piece_size;
+    for (const auto& [at, vid] : lost_blocks(*log.find(request.vid))) {
+      if (at / unit < request.offset / unit || at / unit > (request.offset + request.length - 1) / unit) continue;
+      if (reads) apply(cluster::NoteDamage{Oid::data(vid, static_cast<std::uint32_t>(at / limits::object_size)).value});
+      return true;
+    }
+    return false;
+  }
+
+  Payload describe(const client::IoRequest& request) {
+    using enum client::IoRequest::Kind;
+    constexpr std::uint64_t page = std::uint64_t{ObjectMap::page_entries} * limits::object_size;
+    constexpr std::uint64_t index = page * limits::blocks_per_object;
+    sd::Blocks bits;
+    std::vector<Layer> found(request.kind == layers ? request.length : 0);
+    each_block(log.find(request.vid), [&](Vid vid, std::uint64_t at, const std::string&) {
+      const std::uint64_t object = (at - request.offset) / limits::object_size;
+      const std::uint64_t block = at % limits::object_size / limits::block_size;
+      if (request.kind == blocks && object == 0) bits.set(block);
+      if (vid != request.vid) return;
+      if (request.kind != blocks && at / index == request.offset / index) bits.set(at % index / page);
+      if (object >= found.size()) return;
+      found[object].own = true;
+      found[object].held.set(block);
+    });
+    if (request.kind == owners) return bits.any() ? Payload{pool_.zeros(ObjectMap::answer_size)} : Payload{};
+    if (request.kind != layers) return volume_detail::OwnBlocks::encode(bits, pool_);
+    Payload reply;
+    for (const Layer& layer : found) reply.push_back(layer.encode(pool_).front());
+    return reply;
+  }
+
   // Nearest entry first.
   void each_block(const cluster::Vdi* vdi, const std::function<void(Vid, std::uint64_t, const std::string&)>& visit) {
     for (std::uint64_t end = vdi->size; vdi; end = std::min(end, vdi->inherited), vdi = log.find(vdi->parent))
@@ -119,14 +175,7 @@ class Site final : public client::Backend {
   Payload perform(const client::IoRequest& request) {
     using enum client::IoRequest::Kind;
     cluster::Vdi& vdi = log.vdis.at(request.vid);
-    if (request.kind == owners) {
-      std::vector<ObjectMap::Object> objects(request.length);
-      each_block(&vdi, [&](Vid vid, std::uint64_t at, const std::string&) {
-        const std::uint64_t index = (at - request.offset) / limits::object_size;
-        if (index < objects.size() && objects[index].owner == 0) objects[index].owner = vid;
-      });
-      return {pool_.copy_of(ObjectMap::encode_answer(objects))};
-    }
+    if (request.kind == owners || request.kind >= blocks) return describe(request);
     Slice data = request.kind == write ? joined(request.data, pool_) : pool_.zeros(request.length);
     if (request.kind == read) {
       read_bytes += request.length;
@@ -136,8 +185,10 @@ class Site final : public client::Backend {
       return {data};
     }
     vdi.owner = 1;
-    for (std::size_t at = 0; at < data.size(); at += limits::block_size)
+    for (std::size_t at = 0; at < data.size(); at += limits::block_size) {
       written[vdi.vid][request.offset + at] = data.text().substr(at, limits::block_size);
+      lost_.erase({vdi.vid, request.offset + at});
+    }
     if (request.kind == flush) flushed_[vdi.vid] = written[vdi.vid];
     return {};
   }
@@ -147,6 +198,7 @@ class Site final : public client::Backend {
   Random random_;
   std::deque<std::function<void(client::ServiceEffects&)>> work_;
   std::map<Vid, Blocks> flushed_;
+  std::set<std::pair<Vid, std::uint64_t>> lost_;
 };
 
 }  // namespace sd::mirror::site_test

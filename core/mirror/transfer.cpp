@@ -4,25 +4,28 @@
 #include <utility>
 
 #include "core/base/sim_bug.hpp"
-#include "core/mirror/delta.hpp"
 
 namespace sd::mirror {
 
 Transfer::Transfer(const Options& options, History& history, client::MirrorPlan plan,
-                   const client::MirrorTicket& ticket)
+                   const client::MirrorTicket& ticket, const std::optional<client::MirrorTarget>& target)
     : options_(options),
-      history_(history),
       ticket_(ticket.ticket),
+      by_blocks_(target.has_value()),
       progress_(ticket.progress),
-      scan_(std::move(plan), ticket.progress.objects),
-      batch_limit_(history.failures > 0 ? 1 : options.batch_objects) {}
+      scan_(std::move(plan), ticket, target),
+      batch_limit_(history.failures > 0 ? 1 : options.batch_objects),
+      throttle_(history.throttle) {}
 
 void Transfer::run(Time now, std::uint64_t rate, Queries& out) {
   if (std::exchange(throttle_.rate, rate) != rate) throttle_.next_write = now;
   if (batch_.end == never) batch_.end = now + options_.checkpoint;
-  if (batch_.phase == Phase::copying) copy(now, out);
-  if (batch_.phase == Phase::flushing && in_flight_ == 0) batch_.phase = Phase::verifying;
-  if (batch_.phase == Phase::verifying) verify(out);
+  for (Phase before = Phase::recording; before != batch_.phase;) {
+    before = batch_.phase;
+    if (before == Phase::copying) copy(now, out);
+    if (before == Phase::flushing && in_flight_ == 0) batch_.phase = Phase::verifying;
+    if (before == Phase::verifying) verify(out);
+  }
 }
 
 void Transfer::send(Query query, Queries& out) {
@@ -31,64 +34,160 @@ void Transfer::send(Query query, Queries& out) {
   out.push_back(std::move(query));
 }
 
+std::string Transfer::object_text(std::uint64_t object) const {
+  const auto [vdi, index] = client::place_in(scan_.manifest(), object);
+  return "object " + std::to_string(index) + " of VDI " + cluster::in_quotes(scan_.manifest().vdis[vdi].name);
+}
+
+// --- Reading and writing
+
 bool Transfer::batch_is_full(Time now) const {
   return scan_.finished() ||
          (scan_.position() > progress_.objects && (batch_.objects >= batch_limit_ || now >= batch_.end));
 }
 
+// An object with known damage is not read at the target first, which would report that damage again.
+Transfer::Method Transfer::first_method(const Work& work) const {
+  if (work.lost_there || SD_BUG(mirror_sends_everything)) return Method::rewrite;
+  return work.verify || !by_blocks_ ? Method::compare : Method::blocks;
+}
+
 void Transfer::copy(Time now, Queries& out) {
   constexpr Time max_burst = milliseconds(50);  // makes up for late wake-ups
+  // At a low rate, reading ahead would only delay the next checkpoint.
+  const bool slow = throttle_.rate != 0 && throttle_.rate < limits::object_size;
   throttle_.next_write = std::max(throttle_.next_write, now - std::min(now, max_burst));
   for (; next_deadline() <= now; writes_.pop_front()) {
     if (throttle_.rate != 0) throttle_.next_write += seconds(writes_.front().frame_size()) / throttle_.rate;
     send(std::move(writes_.front()), out);
   }
-  // At a low rate, reading ahead would only delay the next checkpoint.
-  const bool slow = throttle_.rate != 0 && throttle_.rate < limits::object_size;
-  while (!batch_is_full(now) && reading_.size() < (slow ? 1 : max_reading) &&
-         writes_.size() < (slow ? 1 : max_writes)) {
-    const auto taken = scan_.take(out);
-    if (!taken) break;
-    reading_.emplace(taken->object, Reading{*taken});
-    ++batch_.objects;
+  while (reading_.size() < (slow ? 1 : max_reading) && writes_.size() < (slow ? 1 : max_writes)) {
+    if (!retries_.empty()) {
+      begin(retries_.front());
+      retries_.pop_front();
+    } else if (const auto work = batch_is_full(now) ? std::nullopt : scan_.take(out)) {
+      ++batch_.objects;
+      begin({*work, first_method(*work)});
+    } else {
+      break;
+    }
   }
-  if (batch_is_full(now) && !scan_.waiting() && reading_.empty() && writes_.empty() && in_flight_ == 0) flush(out);
+  for (; !reads_.empty() && reads_in_flight_ < max_reads; reads_.pop_front(), ++reads_in_flight_)
+    out.push_back(std::move(reads_.front()));
+  const bool idle = !scan_.waiting() && retries_.empty() && reading_.empty() && writes_.empty() && in_flight_ == 0;
+  if (idle && batch_is_full(now)) flush(out);
 }
 
-void Transfer::compare(Reading& reading) {
-  const std::uint64_t object = reading.taken.object;
-  reading.cut.resize(reading.taken.length);
-  reading.base.resize(reading.taken.length);
-  std::optional<std::string_view> base;
-  if (!history_.whole_objects && !SD_BUG(mirror_sends_everything)) base = reading.base;
+void Transfer::begin(const Task& task) {
+  const Work& work = task.work;
+  Reading reading{task};
+  const auto read = [&](Step step, const Blocks& blocks) {
+    for (Query& query : scan_.reads(step, work, blocks)) {
+      ++reading.pending;
+      reading.missing_bytes += query.request.get_if<client::VdiRead>()->length;
+      reads_.push_back(std::move(query));
+    }
+  };
+  read(Step::read, task.method == Method::blocks ? work.in_cut : ~Blocks{});
+  if (task.method <= Method::compare) read(Step::read_base, work.in_base);
+  if (task.method == Method::patch) {
+    ++reading.pending;
+    writes_.push_back({Step::block_digests, client::MirrorBlockDigests{ticket_, work.object}, work.object});
+  }
+  if (reading.pending > 0) reading_.emplace(work.object, std::move(reading));
+}
+
+std::string Transfer::on_step_done(std::uint64_t object) {
+  Reading& reading = reading_.at(object);
+  if (--reading.pending > 0) return {};
+  std::string why;
+  if (!reading.cut_error.empty()) {
+    why = on_unreadable_source(reading);
+  } else if (reading.missing_bytes != 0 && !reading.base_failed) {
+    why = "a read returned the wrong number of bytes";
+  } else if (reading.task.method == Method::erase && !std::exchange(reading.erased, true)) {
+    ++reading.pending;
+    writes_.push_back({Step::erase, client::MirrorErase{ticket_, object}, object});
+    return {};
+  } else {
+    queue_writes(reading);
+  }
+  reading_.erase(object);
+  return why;
+}
+
+// The target keeps what it has of the unchanged blocks, which may be their last good copy.
+std::string Transfer::on_unreadable_source(const Reading& reading) {
+  const Work& work = reading.task.work;
+  if (reading.task.method == Method::blocks || reading.task.is_retry || work.seeded ||
+      (!by_blocks_ && work.changed().any()))
+    return reading.cut_error + "; if blocks of " + object_text(work.object) +
+           " are lost, overwrite or trim them, then run `dog mirror sync --restart`";
+  retries_.push_back({work, Method::blocks});
+  writes_.push_back({Step::probe, client::MirrorDigest{ticket_, work.object}, work.object});
+  return {};
+}
+
+// A block without a digest counts as different.
+Blocks Transfer::blocks_to_send(const Reading& reading) {
+  const auto& [work, method, is_retry] = reading.task;
+  if (method <= Method::compare) return work.changed();
+  Blocks blocks = ~Blocks{};
+  std::string_view digests = reading.block_digests;
+  for (std::uint32_t at = 0; at < work.length && digests.size() >= client::mirror_digest_size;
+       at += limits::block_size) {
+    if (digests.starts_with(client::mirror_digest(reading.cut.block(at).substr(0, work.length - at))))
+      blocks.reset(at / limits::block_size);
+    digests.remove_prefix(client::mirror_digest_size);
+  }
+  return blocks;
+}
+
+void Transfer::queue_writes(const Reading& reading) {
+  const auto& [work, method, is_retry] = reading.task;
+  const bool has_base = method == Method::erase || (method <= Method::compare && !reading.base_failed);
   Delta delta =
-      delta_of(base, reading.cut,
+      delta_of(has_base ? &reading.base : nullptr, reading.cut, blocks_to_send(reading), work.length,
                throttle_.rate == 0 ? max_write_bytes : std::min<std::uint64_t>(throttle_.rate / 4, max_write_bytes));
-  if (delta.writes.empty()) return;
+  if (delta.writes.empty() && (method == Method::blocks || (method == Method::compare && !work.verify))) return;
   progress_.changed_bytes += delta.changed_bytes;
-  batch_.digests[object] = client::mirror_digest(reading.cut);
-  for (Delta::Write& write : delta.writes)
-    writes_.push_back(
-        {Step::write, client::MirrorWrite{ticket_, object, write.extents}, object, std::move(write.data)});
+  const Blocks checked = method == Method::blocks ? delta.written : ~Blocks{};
+  batch_.checks.insert_or_assign(work.object, Check{reading.task, checked, reading.cut.digest(checked, work.length)});
+  for (auto& [extents, data] : delta.writes) {
+    client::SdRequest request = client::MirrorWrite{ticket_, work.object, extents};
+    if (by_blocks_)
+      request = client::MirrorCheckedWrite{ticket_, work.object, extents,
+                                           client::mirror_checksum(work.object, extents, data)};
+    writes_.push_back({Step::write, std::move(request), work.object, std::move(data)});
+  }
 }
 
+// --- Verifying
+
+// Also without writes of its own: the digests may match because of those of an earlier attempt.
 void Transfer::flush(Queries& out) {
   batch_.phase = Phase::flushing;
   if (SD_BUG(mirror_unflushed_progress)) return;
   std::size_t flushed = SIZE_MAX;
-  for (const auto& [object, digest] : batch_.digests)
+  for (const auto& [object, check] : batch_.checks)
     if (const std::size_t vdi = client::place_in(scan_.manifest(), object).vdi; std::exchange(flushed, vdi) != vdi)
       send({Step::flush, client::MirrorFlush{ticket_, object}}, out);
 }
 
 void Transfer::verify(Queries& out) {
-  for (auto at = batch_.digests.lower_bound(batch_.next_digest); at != batch_.digests.end() && in_flight_ < max_digests;
+  for (auto at = batch_.checks.lower_bound(batch_.next_check); at != batch_.checks.end() && in_flight_ < max_digests;
        ++at) {
-    send({Step::digest, client::MirrorDigest{ticket_, at->first}, at->first}, out);
-    batch_.next_digest = at->first + 1;
+    const auto& [object, check] = *at;
+    client::SdRequest request = client::MirrorDigest{ticket_, object};
+    if (!check.blocks.all()) request = client::MirrorDigestBlocks{ticket_, object, {client::pack_blocks(check.blocks)}};
+    send({Step::digest, std::move(request), object}, out);
+    batch_.next_check = object + 1;
   }
   if (in_flight_ > 0) return;
-  batch_.phase = Phase::recording;
+  batch_.checks.clear();
+  batch_.next_check = 0;
+  batch_.phase = retries_.empty() ? Phase::recording : Phase::copying;
+  if (!retries_.empty()) return;
   progress_.objects = scan_.position();
   progress_.sent_bytes += Query{Step::advance, client::MirrorAdvance{}}.frame_size();
   out.push_back({Step::advance,
@@ -96,28 +195,53 @@ void Transfer::verify(Queries& out) {
 }
 
 std::string Transfer::on_digest(std::uint64_t object, const std::string& digest) {
-  if (digest == batch_.digests.at(object) || SD_BUG(mirror_skips_digest)) return {};
-  if (history_.mismatch == object) history_.whole_objects = true;
-  if (!history_.mismatch || *history_.mismatch < progress_.objects || object < *history_.mismatch)
-    history_.mismatch = object;
-  const auto [vdi, index] = client::place_in(scan_.manifest(), object);
-  return "object " + std::to_string(index) + " of VDI " + cluster::in_quotes(scan_.manifest().vdis[vdi].name) +
-         " has the wrong digest on the target and is sent again";
+  const Check& check = batch_.checks.at(object);
+  if (digest == check.digest || SD_BUG(mirror_skips_digest)) return {};
+  const Method method = check.task.method;
+  const bool failed = !check.error.empty();
+  if (method == Method::compare && by_blocks_ && !failed)
+    retries_.push_back({check.task.work, Method::patch, true});
+  else if (method == Method::compare || (method < Method::rewrite && failed))
+    retries_.push_back({check.task.work, Method::rewrite, true});
+  else if (method == Method::rewrite && failed && by_blocks_)
+    retries_.push_back({check.task.work, Method::erase, true});
+  else
+    return failed ? check.error : object_text(object) + " has the wrong digest on the target and is sent again";
+  return {};
 }
 
-std::string Transfer::on_reply(Step step, std::uint64_t object, std::string bytes) {
+// --- Replies
+
+std::string Transfer::on_reply(const Subject& subject, std::string bytes) {
+  const auto [step, object, offset] = subject;
+  if (step == Step::changes || step == Step::stored || step == Step::stored_there)
+    return scan_.on_page(step, bytes) ? "" : "the list of changes is invalid";
   if (is_remote(step)) {
     --in_flight_;
-    return step == Step::digest ? on_digest(object, bytes) : "";
+    if (step == Step::digest) return on_digest(object, bytes);
+    if (step == Step::block_digests) reading_.at(object).block_digests = std::move(bytes);
+    return step == Step::erase || step == Step::block_digests ? on_step_done(object) : "";
   }
-  if (step == Step::sources) return scan_.on_sources(bytes) ? "" : "the allocation map has the wrong size";
+  --reads_in_flight_;
   Reading& reading = reading_.at(object);
-  if (step == Step::read && bytes.size() != reading.taken.length) return "a read returned the wrong number of bytes";
-  (step == Step::read ? reading.cut : reading.base) = std::move(bytes);
-  if (--reading.taken.reads > 0) return {};
-  compare(reading);
-  reading_.erase(object);
-  return {};
+  reading.missing_bytes -= bytes.size();
+  (step == Step::read ? reading.cut : reading.base).add(offset, std::move(bytes));
+  return on_step_done(object);
+}
+
+std::string Transfer::on_io_error(const Subject& subject, const std::string& why) {
+  const auto [step, object, offset] = subject;
+  if (step == Step::read)
+    reading_.at(object).cut_error = why;
+  else if (step == Step::read_base)
+    reading_.at(object).base_failed = true;
+  else if (step == Step::write || step == Step::digest)
+    batch_.checks.at(object).error = why;
+  else if (step != Step::probe && step != Step::block_digests)
+    return why;
+  else if (step == Step::probe && scan_.manifest().is_final)
+    return object_text(object) + " has lost blocks on both clusters";
+  return on_reply(subject, {});
 }
 
 void Transfer::next_batch() {

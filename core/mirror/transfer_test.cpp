@@ -38,7 +38,7 @@ bool survives_power_loss_before(std::uint32_t request) {
 TEST(MirrorTransfer, SendsLittleMoreThanTheChangedBlocks) { EXPECT_TRUE(sends_only_scattered_changes()); }
 
 TEST(MirrorTransfer, SurvivesAPowerLossOfTheTarget) {
-  for (const std::uint32_t request : {MirrorFlush::number, MirrorDigest::number, MirrorAdvance::number})
+  for (const std::uint32_t request : {MirrorFlush::number, MirrorDigestBlocks::number, MirrorAdvance::number})
     EXPECT_TRUE(survives_power_loss_before(request)) << request;
 }
 
@@ -54,19 +54,59 @@ TEST(MirrorTransfer, PlantedBugsAreCaught) {
 }
 #endif
 
-TEST(MirrorTransfer, ReadsOnlyChangedObjectsAndSendsZerosAsRanges) {
+TEST(MirrorTransfer, ReadsOnlyChangedBlocksAndSendsZerosAsRanges) {
   constexpr std::uint64_t last = (max_mapped_objects + 1) * object;
   World w(last + 512);
   w.write(w.a, "x", 0, 100 * block);
   w.write(w.a, "y", last, 512);
   w.pair();
-  EXPECT_EQ(w.a.read_bytes, object + 512);
+  EXPECT_EQ(w.a.read_bytes, 100 * block + 512);
   w.wire_bytes = w.a.read_bytes = 0;
   EXPECT_EQ(w.a.ask(VdiDiscard{"x", block, 98 * block}), "");
   w.sync(w.a);
   EXPECT_TRUE(w.in_sync());
-  EXPECT_EQ(w.a.read_bytes, 2 * object);
-  EXPECT_LT(w.wire_bytes, 1000u);
+  EXPECT_EQ(w.a.read_bytes, 2 * (98 * block));
+  EXPECT_LT(w.wire_bytes, 1100u);
+}
+
+TEST(MirrorTransfer, TakesNoMoreRequestsForALargerThinVdi) {
+  const auto requests = [](std::uint64_t terabytes) {
+    World w(terabytes << 40);
+    w.write(w.a, "x", 0);
+    w.pair();
+    w.write(w.a, "x", 0);
+    w.requests = 0;
+    w.sync(w.a);
+    EXPECT_TRUE(w.in_sync());
+    return w.requests;
+  };
+  EXPECT_LE(requests(100), requests(1) * 12 / 10);
+}
+
+TEST(MirrorTransfer, ReadsTwiceTheScatteredChanges) {
+  World w(8 * object);
+  for (std::uint64_t i = 0; i < 8; ++i) w.write(w.a, "x", i * object, 32 * block);
+  w.pair();
+  for (std::uint64_t i = 0; i < 16; ++i) w.write(w.a, "x", i / 2 * object + (3 + i % 2 * 20) * block);
+  w.a.read_bytes = w.b.read_bytes = 0;
+  w.sync(w.a);
+  EXPECT_TRUE(w.in_sync());
+  EXPECT_EQ(w.a.read_bytes, 2 * (16 * block));
+  EXPECT_EQ(w.b.read_bytes, 16 * block);
+}
+
+TEST(MirrorTransfer, WorksBetweenLevelsInBothDirections) {
+  World w(2 * object, protection_level, newest_level);
+  w.write(w.a, "x", object, 8 * block);
+  w.pair();
+  w.write(w.a, "x", object + block);
+  EXPECT_EQ(w.a.ask(MirrorDemote{"m"}), "");
+  w.run();
+  EXPECT_EQ(w.b.ask(MirrorPromote{"m"}), "");
+  w.write(w.b, "y", block);
+  w.sync(w.b);
+  EXPECT_TRUE(w.in_sync());
+  EXPECT_EQ(World::status(w.a).changed_bytes, block);
 }
 
 TEST(MirrorTransfer, IsThrottledAndResumesWithAnotherAgent) {
@@ -107,8 +147,8 @@ TEST(MirrorTransfer, StaysIncrementalIfASupersededOneCommitsLate) {
   EXPECT_EQ(World::status(w.b).changed_bytes, block);
 }
 
-TEST(MirrorTransfer, ReplacesAnObjectWhoseBaseDiffers) {
-  World w;
+TEST(MirrorTransfer, ReplacesAnObjectWhoseBaseDiffersOnAnOlderTarget) {
+  World w(16 * block, newest_level, protection_level);
   w.write(w.a, "x", 0);
   w.pair();
   w.b.written[w.b.log.find("x")->parent][0][9] = '!';

@@ -23,7 +23,8 @@ struct World {
     Effects effects;
   };
 
-  explicit World(std::uint64_t size = 16 * block) {
+  explicit World(std::uint64_t size = 16 * block, Level of_a = newest_level, Level of_b = newest_level)
+      : a(1, 3, of_a), b(2, 2, of_b) {
     restart_agents();
     for (const char* name : {"x", "y"}) EXPECT_EQ(a.ask(client::VdiCreate{name, size}), "");
     EXPECT_EQ(a.ask(client::MirrorSet{"m", true, {"x", "y"}, {}, "dr", {"b"}, 3600}), "");
@@ -44,7 +45,10 @@ struct World {
     if (fate == Fate::delayed) return delayed.push_back([this, &runner, request] { deliver(runner, request); });
     if (fate == Fate::refused) return runner.agent.on_failure(now, request.to, "connection refused", runner.effects);
     Site& site = local ? runner.home : request.to.address == "a" ? a : b;
-    auto reply = site.serve(request.frame, local ? access::Role::admin : access::Role::mirror, key);
+    ++requests;
+    std::string frame = request.frame;
+    if (tamper && !local) tamper(number, frame);
+    auto reply = site.serve(frame, local ? access::Role::admin : access::Role::mirror, key);
     if (!local) wire_bytes += request.frame.size() + 4 + encode_response(reply).size();
     if (fate == Fate::reply_lost) return runner.agent.on_failure(now, request.to, "connection reset", runner.effects);
     runner.agent.on_reply(now, request.to, std::move(reply), runner.effects);
@@ -97,14 +101,15 @@ struct World {
     return codes;
   }
 
-  Site a{1, 3}, b{2, 2};
+  Site a, b;
   std::list<Runner> runners;
-  std::function<Fate(std::uint32_t)> network;  // by the number of the request
+  std::function<Fate(std::uint32_t)> network;               // by the number of the request
+  std::function<void(std::uint32_t, std::string&)> tamper;  // likewise, with its frame
   bool local_faults = false;
   std::vector<std::function<void()>> delayed;
   std::string key = "peer";
   Time now = 0;
-  std::uint64_t wire_bytes = 0, writes = 0;
+  std::uint64_t wire_bytes = 0, requests = 0, writes = 0;
 };
 
 }  // namespace sd::mirror::world_test

@@ -37,6 +37,11 @@ class Chores {
   std::optional<cluster::MarkScrub> scrub_mark(Time now, bool stopping);
   // To any of the three. A request that comes back is for the disk's owner; its answer goes to `on_compared`.
   std::optional<IoRequest> on_reply(Time now, NodeId from, peer::ObjectReply&& reply);
+  // Before on_reply: the object, if the reply says that the scrub could not repair it.
+  std::optional<Oid> found_unreadable(NodeId from, const peer::ObjectReply& reply) const {
+    const bool lost = from == node_.self && reply.asker == peer::Asker::scrub && reply.status == Status::damaged;
+    return lost ? scrub_.under_way() : std::nullopt;
+  }
   void on_compared(const IoDone& done);
   Collector::Requests& requests() { return requests_; }  // for members; to be taken after each call
 

@@ -355,6 +355,11 @@ void Node::on_attached(Time now, std::uint8_t disk, std::string trouble, Effects
 
 void Node::set_key_findings(std::vector<std::string> findings) { impl_->key_findings = std::move(findings); }
 
+void Node::set_service_status(std::vector<std::string> failures, std::vector<client::Finding> findings) {
+  impl_->service_failures = std::move(failures);
+  impl_->service_findings = std::move(findings);
+}
+
 void Node::set_disk_delay(Time now, Time oldest, Effects& effects, std::uint8_t disk) {
   impl_->now_ = now;
   if (!impl_->storage.set_delay(now, disk, oldest, effects)) return;

@@ -249,6 +249,8 @@ class Node {
 
   // What an operator should know of this node's keys, in sentences; they are shown by `cluster check`.
   void set_key_findings(std::vector<std::string> findings);
+  // Likewise; see NodeStatus.
+  void set_service_status(std::vector<std::string> failures, std::vector<client::Finding> findings);
 
   // Clean stop: finishes what is in flight, flushes, tells the others that it leaves. `stopped` says when to exit.
   void stop(Time now, Effects& effects);

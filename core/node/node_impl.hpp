@@ -271,7 +271,8 @@ struct Node::Impl final : Peers::Sink {
   std::optional<cluster::MarkScrub> last_scrub_mark;  // proposed when the node was told to stop
   Seen seen;
   std::set<StreamId> proved;  // whose other end has proved who it is
-  std::vector<std::string> key_findings;
+  std::vector<std::string> key_findings, service_failures;
+  std::vector<client::Finding> service_findings;
   bool told_to_stop = false;
 };
 

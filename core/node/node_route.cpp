@@ -179,6 +179,10 @@ bool Node::Impl::carry_replies(Time now) {
 }
 
 bool Node::Impl::carry_answers(Time now, Effects& fx) {
+  for (const Oid oid : gateway_fx.volume.unreadable)
+    if (const cluster::NoteDamage note{oid.value}; has_effect(control.state(), note))
+      gateway_fx.proposals.push_back(note);
+  gateway_fx.volume.unreadable.clear();
   const bool busy = !gateway_fx.done.empty() || !gateway_fx.proposals.empty() || !control.outcomes().empty();
   carried.done.swap(gateway_fx.done);
   for (IoDone& done : carried.done) {
@@ -282,6 +286,7 @@ void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
     case Asker::collector:
     case Asker::purge:
     case Asker::scrub:
+      if (const auto oid = chores->found_unreadable(from, reply)) gateway_fx.volume.unreadable.push_back(*oid);
       if (auto check = chores->on_reply(now, from, std::move(reply)))
         fronts.submit({nullptr, 0, 0, check->kind, check->offset, 1}, std::move(*check));
       return;

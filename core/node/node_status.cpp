@@ -80,6 +80,8 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.labels = options.labels;
   s.exposed = (options.security.exposed || options.security.has_keys) && fronts.takes_plain();
   s.key_findings = key_findings;
+  s.service_failures = service_failures;
+  s.service_findings = service_findings;
   if (!control.opened()) return s;
   const raft::Raft& raft = control.raft();
   s.member = control.is_member();

@@ -360,7 +360,21 @@ struct ObjectReply {
 // too what was sent while it owned the disk an earlier time: others have written since, and the client may be gone.
 struct GatewayRequest {
   // As IoRequest::Kind.
-  enum class Op : std::uint8_t { read, write, zero, flush, map, check, recall, owners, fill, blocks, layers, adopt };
+  enum class Op : std::uint8_t {
+    read,
+    write,
+    zero,
+    flush,
+    map,
+    check,
+    recall,
+    owners,
+    fill,
+    blocks,
+    layers,
+    adopt,
+    pages
+  };
   std::uint64_t id = 0;
   std::uint64_t oldest = 0;
   std::uint64_t origin = 0;
@@ -383,7 +397,7 @@ struct GatewayRequest {
 
   static void fields(auto& m, auto& f) {
     f(m.id, m.oldest, m.origin, m.gateway);
-    f.choice(m.op, f.level >= layers_level ? Op::adopt : Op::blocks);
+    f.choice(m.op, f.level >= repairs_level ? Op::pages : f.level >= layers_level ? Op::adopt : Op::blocks);
     f(m.vid, m.created_index, m.owner_index, m.first_index, m.lock_index, m.offset, m.length, m.exclusive, m.fua,
       m.keep_allocated);
     if (f.level >= heirs_level) f(m.of_client);

@@ -158,6 +158,9 @@ struct Context {
       baseline.on_change(request.oid.index());
     requests->emplace_back(member, std::move(request));
   }
+  [[gnu::cold]] void note_unreadable(Oid oid) {
+    if (unreadable) unreadable->push_back(oid);
+  }
   [[gnu::cold]] void notice(std::string text) { notices->push_back(std::move(text)); }
   void finish(std::uint64_t op, Status status, Payload&& payload = {}) { owner.finish(op, status, std::move(payload)); }
   void note_unflushed(Oid oid, const ActingSet& replicas) {
@@ -225,6 +228,7 @@ struct Context {
   Time now = 0;
   std::vector<std::pair<NodeId, peer::ObjectRequest>>* requests = nullptr;
   std::vector<std::string>* notices = nullptr;
+  std::vector<Oid>* unreadable = nullptr;
 };
 
 }  // namespace sd::replication

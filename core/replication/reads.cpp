@@ -83,7 +83,9 @@ void Reads::read_failed(Object& object, std::uint64_t id, Op& op) {
     object.unreadable_until = context_.now + seconds(5);
     context_.notice("object " + to_string(object.oid) + ": no node returned valid data; the read fails");
   }
-  const bool lost = op.failures.bad_copy && !op.failures.not_damage && object.oid.is_data() && !op.blocks;
+  const bool damaged = op.failures.bad_copy && !op.failures.not_damage;
+  if (damaged) context_.note_unreadable(object.oid);
+  const bool lost = damaged && object.oid.is_data() && !op.blocks;
   context_.finish(id, lost && context_.state.level >= lost_entries_level ? Status::damaged : Status::io_error);
 }
 

@@ -107,6 +107,7 @@ struct FakeVolume {
       case IoRequest::Kind::blocks:
       case IoRequest::Kind::layers:
       case IoRequest::Kind::adopt:
+      case IoRequest::Kind::pages:
       case IoRequest::Kind::lose:
       case IoRequest::Kind::put_row:
       case IoRequest::Kind::punch:

@@ -68,6 +68,7 @@ void DiskCheck::advance(Check& check) {
         continue;
       }
       check.counts += at->counts;
+      if (at->counts.lost > 0) context_.note_unreadable(at->oid);
       at = check.open.erase(at);
       again = true;
     }
@@ -119,7 +120,10 @@ void DiskCheck::begin_some(Check& check) {
       continue;
     }
     if (index_.has_own(index)) begin(check, Oid::data(context_.vid, index));
-    if (index_.is_lost(index)) check.counts.lost += limits::blocks_per_object;
+    if (index_.is_lost(index)) {
+      check.counts.lost += limits::blocks_per_object;
+      context_.note_unreadable(Oid::data(context_.vid, index));
+    }
     ++check.next;
   }
 }

@@ -38,6 +38,9 @@ struct IoRequest {
     layers,
     // the same objects get their own copy of all that they share, or of the pieces and blocks of the Layer in `payload`
     adopt,
+    // which pages of the entry's own index may name objects, of the index object that covers `offset`:
+    // a bit for each, in block_map_bytes. From repairs_level on
+    pages,
     // the object at `offset` is gone, and its entry in the index: of a snapshot, when nobody sees it any more; only its
     // owner asks for it
     drop,
@@ -55,7 +58,7 @@ struct IoRequest {
   // may have another.
   std::uint64_t created_index = 0;
   std::uint64_t offset = 0;
-  std::uint64_t length = 0;      // bytes; of a map, check, owners, blocks, layers or adopt: objects
+  std::uint64_t length = 0;      // bytes; of a map, check, owners, blocks, layers, adopt or pages: objects
   std::uint16_t row_strips = 0;  // of a put_row: a bit for each data strip to write
   bool keep_allocated = false;   // of a zero: write zeros instead of giving space back
   // Of a client that has attached the disk exclusively: cluster::DiskLock::since of its lock; 0: of any other.
@@ -67,8 +70,8 @@ struct IoRequest {
   std::uint64_t watermark = 0;
   replication::Attempt attempt = replication::Attempt::any;
   bool fua = false;  // durable before the reply. For `owners`: reply with nothing if the index object does not exist
-  // The sender knows that the entry is a deleted snapshot, and is its child or is reclaiming space. Others get
-  // not_found.
+  // The sender knows that the entry is a deleted snapshot, and is its child, is reclaiming space, or is looking for
+  // changes. Others get not_found.
   bool of_heir = false;
   bool continues = false;  // a later piece of a request that its front has split: an IOPS limit does not count it
   bool on_credit = false;  // it passes the I/O limits, and its front pauses afterwards instead

@@ -25,7 +25,8 @@ IoDone Requests::take_answer(std::uint64_t id) {
       done.payload.insert(done.payload.end(), std::make_move_iterator(part.begin()),
                           std::make_move_iterator(part.end()));
   } else if (io.kind == IoRequest::Kind::map || io.kind == IoRequest::Kind::owners ||
-             io.kind == IoRequest::Kind::check || io.kind == IoRequest::Kind::blocks) {
+             io.kind == IoRequest::Kind::check || io.kind == IoRequest::Kind::blocks ||
+             io.kind == IoRequest::Kind::pages) {
     done.payload = std::move(io.payload);
   }
   ios_.erase(id);

@@ -66,6 +66,7 @@ void Volume::begin_input(Time now, VolumeEffects& out) {
   context_.now = now;
   context_.requests = &out.requests;
   context_.notices = &out.notices;
+  context_.unreadable = &out.unreadable;
   done_ = &out.done;
   if (!std::exchange(awake_, true)) out.woken.push_back(context_.vid);
   ancestors_.begin_input(out.asked);
@@ -130,6 +131,7 @@ void Volume::begin(std::uint64_t io, IoRequest&& request) {
     case IoRequest::Kind::map:
     case IoRequest::Kind::owners: answer_map(io); return;
     case IoRequest::Kind::blocks: ask_for_blocks(io); return;
+    case IoRequest::Kind::pages: ask_for_pages(io); return;
     case IoRequest::Kind::layers:
     case IoRequest::Kind::adopt:
     case IoRequest::Kind::punch:
@@ -174,6 +176,20 @@ void Volume::ask_for_blocks(std::uint64_t io) {
   op.cause.entry = static_cast<std::uint32_t>(made.offset / limits::object_size);
   op.length = block_map_bytes;
   admit(context_.ops.insert(std::move(op)));
+}
+
+// A page of the index is a block of its index object.
+void Volume::ask_for_pages(std::uint64_t io) {
+  Io& made = *requests_.find(io);
+  made.parts_left = 1;
+  Op op;
+  op.kind = Op::Kind::read;
+  op.blocks = true;
+  op.cause.io = io;
+  op.length = block_map_bytes;
+  const auto place = ObjectMap::place_of_entry(static_cast<std::uint32_t>(made.offset / limits::object_size));
+  replication::Object& index = objects_.get(Oid::index_object(context_.vid, place.index_object));
+  objects_.enqueue(index, context_.ops.insert(std::move(op)));
 }
 
 void Volume::put_row(std::uint64_t io, IoRequest&& request) {
@@ -275,8 +291,11 @@ void Volume::admit(std::uint64_t id) {
     return;
   }
   const bool lost = index_.is_lost(index);
-  if (lost && op.kind == Op::Kind::read)
-    return op.blocks ? finish(id, Status::ok, OwnBlocks::all(context_.pool)) : finish(id, Status::damaged, {});
+  if (lost && op.kind == Op::Kind::read) {
+    if (op.blocks) return finish(id, Status::ok, OwnBlocks::all(context_.pool));
+    context_.note_unreadable(oid);
+    return finish(id, Status::damaged, {});
+  }
   // Named by the index first, on all members, and written then: whoever takes over finds whatever may have been seen.
   if (op.kind == Op::Kind::write || op.kind == Op::Kind::fill || (op.kind == Op::Kind::zero && (shared != 0 || lost))) {
     index_.write_entry(index, id);

@@ -42,7 +42,8 @@ struct VolumeEffects {
   std::vector<IoDone> done;
   std::vector<AncestorRequest> asked;  // answers go to on_ancestor()
   std::vector<std::string> notices;
-  std::vector<Vid> woken;  // these need ticks again
+  std::vector<Oid> unreadable;  // a read or a check has met lost blocks in these
+  std::vector<Vid> woken;       // these need ticks again
 };
 
 // What a volume leaves to the next one of its VDI at this node.
@@ -156,6 +157,7 @@ class Volume final : private replication::OpOwner,
 
   void begin(std::uint64_t io, IoRequest&& request);
   void ask_for_blocks(std::uint64_t io);
+  void ask_for_pages(std::uint64_t io);
   void put_row(std::uint64_t io, IoRequest&& request);
   void split(std::uint64_t io, IoRequest&& request);
   void flush_copies();

@@ -66,6 +66,10 @@ class ArchiveDirectory final : public ArchiveStorage {
 
   const std::string& id() const override { return id_; }
   std::vector<std::string> saves() override;
+  std::int64_t save_time(const std::string& name) override {
+    std::error_code ignored;
+    return fs::last_write_time(path_ / "saves" / name, ignored).time_since_epoch().count();
+  }
   std::optional<std::string> read_save(const std::string& name) override {
     return read_file(path_ / "saves" / name, max_line_file_bytes);
   }
@@ -87,7 +91,7 @@ class ArchiveDirectory final : public ArchiveStorage {
     return true;
   }
   void list_contents(const ContentVisitor& visit) override;
-  std::uint64_t remove_contents_except(const std::vector<ContentHash>& needed) override;
+  std::uint64_t remove_contents_except(const std::vector<ContentKey>& needed) override;
 
  private:
   fs::path staged(const ContentHash& hash) const { return path_ / "new" / hash_text(hash); }
@@ -180,15 +184,16 @@ void ArchiveDirectory::remove_save(const std::string& name) {
 void ArchiveDirectory::list_contents(const ContentVisitor& visit) {
   if (!fs::exists(path_ / "contents")) return;
   for (const auto& entry : fs::recursive_directory_iterator(path_ / "contents"))
-    if (const auto hash = hash_from(entry.path().filename().string())) visit(*hash, entry.file_size());
+    if (const auto hash = hash_from(entry.path().filename().string()))
+      visit(*hash, {entry.file_size(), entry.last_write_time().time_since_epoch().count()});
 }
 
-std::uint64_t ArchiveDirectory::remove_contents_except(const std::vector<ContentHash>& needed) {
+std::uint64_t ArchiveDirectory::remove_contents_except(const std::vector<ContentKey>& needed) {
   std::uint64_t bytes = 0;
   for (const auto& directory : fs::directory_iterator(path_ / "contents"))
     for (const auto& entry : fs::directory_iterator(directory)) {
       const auto hash = hash_from(entry.path().filename().string());
-      if (hash && std::ranges::binary_search(needed, *hash)) continue;
+      if (hash && std::ranges::binary_search(needed, key_of(*hash))) continue;
       bytes += entry.file_size();
       if (::unlink(entry.path().c_str()) != 0) throw refused(entry.path());
     }

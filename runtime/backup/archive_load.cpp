@@ -5,6 +5,7 @@
 #include <deque>
 #include <future>
 #include <map>
+#include <mutex>
 #include <random>
 #include <ranges>
 #include <set>
@@ -120,11 +121,12 @@ std::vector<Difference> differences(const Archive& archive, const Step& step, st
 
 class Loading {
  public:
-  Loading(const Context& context, VdiClient& client, const Archive& archive, const std::string& prefix)
+  Loading(const Context& context, VdiClient& client, const Archive& archive, const LoadWish& wish)
       : context_(context),
         client_(client),
         archive_(archive),
-        mark_(fmt::format("{}{:08x}-", prefix, std::random_device()())) {}
+        skips_lost_(wish.lost != nullptr),
+        mark_(fmt::format("{}{:08x}-", wish.temporary_prefix, std::random_device()())) {}
   ~Loading();
 
   // `notes`: the disks themselves, without snapshots.
@@ -132,9 +134,11 @@ class Loading {
            const std::map<std::string, const SavedDisk*>& notes);
   // Gives the disk its name at last. `in_the_way`: there is a disk of that name, which goes away.
   void name(const std::string& disk, const std::string& name, bool in_the_way, bool only_snapshots);
+  void add_lost(const SavedDisk& disk, std::vector<LostRange>& lost) const;
 
  private:
-  std::string place(const std::string& disk);  // under which name it is until then
+  std::optional<std::string> fetch(const Content& content);  // nothing: it is skipped
+  std::string place(const std::string& disk);                // under which name it is until then
   void begin(const Step& step, const Destination& destination);
   void note(const SavedDisk& disk, const std::string& place);
   void write(const Step& step, const ProgressMeter& progress);
@@ -142,6 +146,9 @@ class Loading {
   const Context& context_;
   VdiClient& client_;
   const Archive& archive_;
+  const bool skips_lost_;
+  std::mutex lost_mutex_;
+  std::set<Content::Hash> lost_;
   const std::string mark_;  // with which the names begin of all that is to go away in the end
   std::map<std::string, std::string> places_;
 };
@@ -180,17 +187,30 @@ void Loading::begin(const Step& step, const Destination& destination) {
   if (size < step.from->size) client_.call(client::VdiShrink{name, size});
 }
 
+std::optional<std::string> Loading::fetch(const Content& content) try {
+  return content.exists() ? archive_.get(content) : std::string();
+} catch (const ArchiveDamage&) {
+  if (!skips_lost_) throw;
+  const std::lock_guard guard(lost_mutex_);
+  lost_.insert(content.hash);
+  return std::nullopt;
+}
+
+void Loading::add_lost(const SavedDisk& disk, std::vector<LostRange>& lost) const {
+  for (const auto& [number, ignored] : disk.pages)
+    for (const SavedObject& object : lost_.empty() ? Page() : read_page(archive_, disk, number))
+      if (const std::uint64_t offset = object.index * object_size; lost_.contains(object.content.hash))
+        lost.push_back({disk.name, offset, std::min(object_size, disk.size - offset)});
+}
+
 // Only what differs, so that holes stay holes, and the rest is shared with what it was made of.
 void Loading::write(const Step& step, const ProgressMeter& progress) {
   const SavedDisk& disk = *step.wanted;
   DiskWriter writer(context_, place(disk.disk()));
-  const auto contents = [&](const Content& content) {
-    return content.exists() ? archive_.get(content) : std::string();
+  const auto fetch_both = [&](const Difference& each) {
+    return std::tuple(each.index, fetch(each.now).value_or(""), fetch(each.before));
   };
-  const auto fetch = [&](const Difference& each) {
-    return std::tuple(each.index, contents(each.now), contents(each.before));
-  };
-  std::deque<std::future<decltype(fetch({}))>> in_flight;  // hides the latency of a bucket
+  std::deque<std::future<decltype(fetch_both({}))>> in_flight;  // hides the latency of a bucket
   bool wrote = false;
   const auto write_first = [&] {
     auto [index, now, before] = in_flight.front().get();
@@ -199,7 +219,11 @@ void Loading::write(const Step& step, const ProgressMeter& progress) {
     if (now.size() > length)
       throw CommandError(exit_code::failed, "the archive is damaged: an object is larger than expected");
     now.resize(length);
-    for (const Change& change : changes_of(now, before, limits::piece_size))
+    if (!before) {  // then everything differs
+      before = now;
+      for (char& byte : *before) byte = static_cast<char>(~byte);
+    }
+    for (const Change& change : changes_of(now, *before, limits::piece_size))
       if (change.zeros)
         writer.zeros(offset + change.begin, change.length);
       else
@@ -210,7 +234,7 @@ void Loading::write(const Step& step, const ProgressMeter& progress) {
   for (std::uint64_t number = 0; number < disk.page_count(); ++number)
     for (const Difference& each : differences(archive_, step, number)) {
       if (in_flight.size() == Workers::count) write_first();
-      in_flight.push_back(std::async(std::launch::async, fetch, each));
+      in_flight.push_back(std::async(std::launch::async, fetch_both, each));
     }
   while (!in_flight.empty()) write_first();
   if (wrote) writer.finish();
@@ -312,11 +336,23 @@ std::set<std::string> disks_in_the_way(const Context& context, VdiClient& client
   return disks;
 }
 
+void drop_lost_pages(const Archive& archive, SavedDisk& disk, std::vector<LostRange>& lost) {
+  constexpr std::uint64_t page_bytes = SavedDisk::page_objects * object_size;
+  std::erase_if(disk.pages, [&](const auto& page) {
+    if (archive.verify(page.second.hash)) return false;
+    lost.push_back({disk.name, page.first * page_bytes, std::min(page_bytes, disk.size - page.first * page_bytes)});
+    return true;
+  });
+}
+
 }  // namespace
 
-std::vector<std::string> load_disks(const Context& context, VdiClient& client, const Archive& archive, const Save& save,
-                                    const LoadWish& wish) {
+std::vector<std::string> load_disks(const Context& context, VdiClient& client, const Archive& archive,
+                                    const Save& saved, const LoadWish& wish) {
+  Save save = saved;
   const auto disks = chosen(save.disks, wish.disks);
+  for (SavedDisk& each : save.disks)
+    if (wish.lost && std::ranges::count(disks, &each) > 0) drop_lost_pages(archive, each, *wish.lost);
   std::set<std::string> names;
   std::map<std::string, const SavedDisk*> live;
   for (const SavedDisk* each : disks) {
@@ -333,9 +369,11 @@ std::vector<std::string> load_disks(const Context& context, VdiClient& client, c
   const auto steps = plan(save, disks, destinations);
 
   const Interruptible interruptible;
-  Loading loading(context, client, archive, wish.temporary_prefix);
+  Loading loading(context, client, archive, wish);
   try {
     loading.run(steps, destinations, live);
+    for (const SavedDisk* each : disks)
+      if (wish.lost) loading.add_lost(*each, *wish.lost);
   } catch (const CommandError& error) {
     throw CommandError(error.code, fmt::format("{}; nothing was loaded", error.what()));
   }

@@ -27,7 +27,8 @@ namespace {
 // A disk in an earlier save.
 struct EarlierDisk {
   SavedDisk saved;
-  bool exact_sources = false;  // see Save
+  bool exact_sources = false;           // see Save
+  std::int64_t time = 0, saved_at = 0;  // Save::time, and Archive::save_time
 };
 
 // What is to be saved, and from where it is read.
@@ -50,11 +51,24 @@ std::vector<std::uint64_t> pages_with_data(const Context& context, const Subject
   return pages;
 }
 
+Level format_level(VdiClient& client) try {
+  return client.report<client::UpgradeReport>(client::UpgradeStatus{}).level;
+} catch (const NotSupported&) {
+  return first_level;
+}
+
 class Saving {
  public:
   // `frozen`: the identity of each frozen entry of the cluster.
-  Saving(const Context& context, VdiClient& client, Archive& archive, std::map<Vid, std::uint64_t> frozen)
-      : context_(context), client_(client), archive_(archive), frozen_(std::move(frozen)), workers_(context) {}
+  Saving(const Context& context, VdiClient& client, Archive& archive, std::map<Vid, std::uint64_t> frozen,
+         const Scrutiny& scrutiny)
+      : context_(context),
+        client_(client),
+        archive_(archive),
+        frozen_(std::move(frozen)),
+        scrutiny_(scrutiny),
+        chains_(format_level(client) >= archive_chains_level),
+        workers_(context) {}
 
   void run(std::vector<Subject>& subjects, Cuts* cuts);
 
@@ -77,6 +91,8 @@ class Saving {
   VdiClient& client_;
   Archive& archive_;
   const std::map<Vid, std::uint64_t> frozen_;
+  const Scrutiny scrutiny_;
+  const bool chains_;
   Workers workers_;
 };
 
@@ -110,14 +126,20 @@ void Saving::confirm_sources(std::vector<Found>& found) {
 }
 
 // Without the objects that the archive has lost, so that they are stored again.
-Page Saving::page_before(const Subject& subject, std::uint64_t number) const {
-  const auto& pages = subject.before->saved.pages;
-  if (!pages.contains(number) || !archive_.still_has(pages.at(number))) return {};
-  Page page = read_page(archive_, subject.before->saved, number);
-  std::erase_if(page, [&](const SavedObject& object) { return !archive_.still_has(object.content); });
-  if (!subject.before->exact_sources)
-    for (SavedObject& object : page) object.source = 0;
-  return page;
+Page Saving::page_before(const Subject& subject, std::uint64_t number) const try {
+  const EarlierDisk& before = *subject.before;
+  Page page = read_page(archive_, before.saved, number), kept;
+  Scrutiny scrutiny = scrutiny_;
+  scrutiny.saved_at = before.saved_at;
+  scrutiny.from_s = scrutiny.period_s == 0 ? scrutiny.to_s - 1 : before.time;
+  scrutiny.period_s = std::max<std::int64_t>(scrutiny.period_s, 1);
+  const auto stored = archive_.inspect(contents_of(page), scrutiny);
+  for (std::size_t i = 0; i < page.size(); ++i)
+    if (stored[i] && (chains_ || stored[i]->deeper.empty()))
+      kept.push_back({page[i].index, before.exact_sources ? page[i].source : 0, *stored[i]});
+  return kept;
+} catch (const ArchiveDamage&) {
+  return {};
 }
 
 // Takes over the contents that `page` has of the same objects. The sizes are those of the two disks.
@@ -163,7 +185,7 @@ void Saving::read_new(const Subject& subject, std::vector<Found>& found, const P
       last = (size - 1) / block * block;
       if (!is_zero(std::string_view(data).substr(last, size - last))) break;
     }
-    return size == 0 ? Content() : archive_.put(std::string_view(data).substr(0, size), each.like);
+    return size == 0 ? Content() : archive_.put(std::string_view(data).substr(0, size), each.like, chains_);
   };
   std::deque<std::pair<Found*, std::future<Content>>> asked;
   const auto take_first = [&] {
@@ -200,7 +222,7 @@ void Saving::save(Subject& subject, const ProgressMeter& progress) {
       page.push_back(each.object);
       disk.objects += each.object.content.exists() ? 1 : 0;
     }
-    disk.pages.emplace(number, write_page(archive_, page, like));
+    disk.pages.emplace(number, write_page(archive_, page, like, chains_));
   }
   // Reads go by name. If the tag has passed to another snapshot, they have returned a mix of the two.
   if (disk.tag().empty())
@@ -247,7 +269,8 @@ std::map<std::string, EarlierDisk> saved_before(const Archive& archive, const st
   for (const std::string& name : archive.saves() | std::views::reverse | std::views::take(enough)) {
     const Save save = save_or_nothing(archive, name);
     if (save.cluster != cluster) continue;
-    for (const SavedDisk& disk : save.disks) disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});
+    for (const SavedDisk& disk : save.disks)
+      disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources, save.time, archive.save_time(name)});
   }
   return disks;
 }
@@ -261,7 +284,7 @@ std::map<std::string, EarlierDisk> latest_of(const Archive& archive, const std::
     const Save save = save_or_nothing(archive, name);
     for (const SavedDisk& disk : save.disks)
       if (save.cluster == cluster && std::ranges::count(vdis, disk.name) > 0)
-        disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});
+        disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources, save.time, archive.save_time(name)});
     if (disks.size() == vdis.size()) break;
   }
   return disks;
@@ -327,13 +350,14 @@ Subject subject_of(const client::VdiEntry& vdi, const std::string& snapshot,
 
 // Adds them to `save`. Each of the `cuts`, if there are any, is deleted once it has been read.
 void store_subjects(const Context& context, VdiClient& client, Archive& archive, std::vector<Subject>& subjects,
-                    Cuts* cuts, Save& save) {
+                    Cuts* cuts, Save& save, std::int64_t verify_every_s) {
   const auto tree = vdi_tree(client);
   relate(subjects, tree);
   std::map<Vid, std::uint64_t> frozen;
   for (const auto& node : tree)
     if (node.snapshot) frozen[node.vid] = node.order;
-  Saving(context, client, archive, std::move(frozen)).run(subjects, cuts);
+  Saving(context, client, archive, std::move(frozen), {.to_s = save.time, .period_s = verify_every_s})
+      .run(subjects, cuts);
 
   for (Subject& subject : subjects) {
     if (subject.gone) continue;
@@ -347,7 +371,7 @@ void store_subjects(const Context& context, VdiClient& client, Archive& archive,
 }  // namespace
 
 Save save_disks(const Context& context, VdiClient& client, Archive& archive, const std::string& name,
-                const std::vector<std::string>& names) {
+                const std::vector<std::string>& names, std::int64_t verify_every_s) {
   Save save;
   save.time = std::time(nullptr);
   save.cluster = cluster_id(client);
@@ -372,13 +396,13 @@ Save save_disks(const Context& context, VdiClient& client, Archive& archive, con
   std::erase_if(subjects, std::mem_fn(&Subject::gone));
   if (subjects.empty()) throw CommandError(exit_code::missing, "there are no VDIs to save");
 
-  store_subjects(context, client, archive, subjects, &cuts, save);
+  store_subjects(context, client, archive, subjects, &cuts, save, verify_every_s);
   archive.keep(name, write_save(archive, save));
   return save;
 }
 
 Save store_snapshots(const Context& context, VdiClient& client, Archive& archive, Save save,
-                     const std::vector<std::string>& vdis, const std::string& tag) {
+                     const std::vector<std::string>& vdis, const std::string& tag, std::int64_t verify_every_s) {
   const auto before = latest_of(archive, save.cluster, vdis);
   std::vector<Subject> subjects;
   for (const std::string& vdi : vdis) {
@@ -391,7 +415,7 @@ Save store_snapshots(const Context& context, VdiClient& client, Archive& archive
     subject.saved.size = subject.entry.size;
     subject.saved.clients.emplace();
   }
-  store_subjects(context, client, archive, subjects, nullptr, save);
+  store_subjects(context, client, archive, subjects, nullptr, save, verify_every_s);
   return save;
 }
 

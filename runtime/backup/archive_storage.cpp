@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <random>
 
+#include "core/base/codec.hpp"
 #include "core/services/http/text.hpp"
 #include "runtime/backup/error.hpp"
 
@@ -13,6 +14,8 @@ namespace sd::backup {
 namespace {
 constexpr std::string_view archive_magic = "sheepdog archive 1 ";
 }
+
+ContentKey key_of(const ContentHash& hash) { return Reader(std::string_view(hash.data(), hash.size())).u64(); }
 
 std::string hash_text(const ContentHash& hash) { return http::to_hex({hash.data(), hash.size()}); }
 

@@ -12,6 +12,10 @@
 namespace sd::backup {
 
 using ContentHash = std::array<char, 32>;
+// The first 8 bytes of a hash. A collision only keeps an unused file, or causes a needless verification.
+using ContentKey = std::uint64_t;
+ContentKey key_of(const ContentHash& hash);
+
 enum class ArchivePurpose : std::uint8_t { reading, saving, removing };
 
 // An open archive. Unless it is open for reading, it excludes all other writers. Failures are thrown as CommandError.
@@ -24,6 +28,8 @@ class ArchiveStorage {
 
   // All saves, by modification time. Throws rather than return only some.
   virtual std::vector<std::string> saves() = 0;
+  // When a save that saves() has returned was written, comparable with StoredFile::modified.
+  virtual std::int64_t save_time(const std::string& name) = 0;
   // At most max_line_file_bytes of the file. Nothing if it does not exist.
   virtual std::optional<std::string> read_save(const std::string& name) = 0;
   // Makes all written contents durable, and then the save.
@@ -38,11 +44,15 @@ class ArchiveStorage {
   virtual bool can_create() const = 0;
   // Never replaces a file, however late it takes effect. False if the file exists.
   virtual bool create_content(const ContentHash& hash, std::string_view file) = 0;
-  // Visits the committed contents, with the sizes of their files.
-  using ContentVisitor = std::function<void(const ContentHash&, std::uint64_t bytes)>;
+  // Visits the committed contents.
+  struct StoredFile {
+    std::uint64_t bytes = 0;
+    std::int64_t modified = 0;
+  };
+  using ContentVisitor = std::function<void(const ContentHash&, const StoredFile&)>;
   virtual void list_contents(const ContentVisitor& visit) = 0;
   // `needed` is sorted. Returns the bytes freed.
-  virtual std::uint64_t remove_contents_except(const std::vector<ContentHash>& needed) = 0;
+  virtual std::uint64_t remove_contents_except(const std::vector<ContentKey>& needed) = 0;
 };
 
 inline constexpr std::size_t max_line_file_bytes = 256;  // the file "archive", and those in saves/

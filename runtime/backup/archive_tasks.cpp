@@ -1,6 +1,7 @@
 #include "runtime/backup/archive_tasks.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include "runtime/backup/interruption.hpp"
 
@@ -33,11 +34,16 @@ void check_disks(const Context& context, const Archive& archive, const std::vect
         if (object.content.exists()) contents.insert(object.content.hash);
   const Interruptible interruptible;
   const ProgressMeter progress = context.progress("Checking", contents.size() * limits::object_size);
-  for (const Content::Hash& hash : contents) {
-    stop_if_interrupted();
-    archive.get({hash, {}});
-    progress(limits::object_size);
-  }
+  for (const Content::Hash& hash : contents) try {
+      stop_if_interrupted();
+      archive.get({hash, {}});
+      progress(limits::object_size);
+    } catch (const ArchiveDamage& damage) {
+      throw ArchiveDamage(
+          fmt::format("{}; `save --check` stores again what the cluster still has, and `load "
+                      "--skip-lost` loads the rest",
+                      damage.what()));
+    }
 }
 
 std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& names) {
@@ -49,11 +55,8 @@ std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& nam
       throw CommandError(exit_code::failed,
                          fmt::format("the listing of the archive lacks the save '{}'; nothing was deleted", name));
   std::set<Content::Hash> pages_read;  // saves share most pages
-  std::vector<Content::Hash> needed;
-  const auto need = [&](const Content& content) {
-    for (const Content::Hash& hash : {content.hash, content.base})
-      if (hash != Content::Hash()) needed.push_back(hash);
-  };
+  std::vector<ContentKey> needed;
+  const auto need = [&](const Content& content) { std::ranges::copy(content.files(), std::back_inserter(needed)); };
   for (const std::string& name : listed) try {
       if (std::ranges::find(names, name) != names.end()) continue;
       need(archive.description(name));

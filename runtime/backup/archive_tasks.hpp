@@ -28,12 +28,17 @@ std::vector<const Disk*> chosen(const std::vector<Disk>& disks, const std::vecto
 }
 
 // Each disk as it is at one moment, and its snapshots. What an earlier save has of them is not read again. Afterwards
-// the archive has all of it, or nothing.
+// the archive has all of it, or nothing. What it takes over is verified once in `verify_every_s`, or always with 0.
 Save save_disks(const Context& context, VdiClient& client, Archive& archive, const std::string& name,
-                const std::vector<std::string>& disks);
+                const std::vector<std::string>& disks, std::int64_t verify_every_s = Scrutiny::default_period_s);
 // Stores the existing snapshot VDI@`tag` of each VDI as that VDI, and returns `save` with them. The caller keeps it.
 Save store_snapshots(const Context& context, VdiClient& client, Archive& archive, Save save,
-                     const std::vector<std::string>& vdis, const std::string& tag);
+                     const std::vector<std::string>& vdis, const std::string& tag, std::int64_t verify_every_s);
+
+struct LostRange {
+  std::string disk;  // as in the save
+  std::uint64_t offset = 0, length = 0;
+};
 
 struct LoadWish {
   std::vector<std::string> disks;  // as for `chosen`
@@ -44,6 +49,7 @@ struct LoadWish {
   std::function<void(std::size_t)> confirm{};
   std::string pool{};                       // empty: what they had
   std::string temporary_prefix = ".load-";  // of their names until all are loaded
+  std::vector<LostRange>* lost = nullptr;   // if set, damaged data are loaded as zeros, and added here
 };
 // Returns the names of the disks that were made. All of them are there afterwards, or none, unless the error says how
 // many.

@@ -14,8 +14,9 @@ class ArchiveTasks : public MemoryClusterTest {
       work(archive);
     });
   }
-  int save(const std::string& name) {
-    return with_archive(Archive::Purpose::saving, [&](Archive& to) { save_disks(context, vdis, to, name, {}); });
+  int save(const std::string& name, std::int64_t verify_every_s = Scrutiny::default_period_s) {
+    return with_archive(Archive::Purpose::saving,
+                        [&](Archive& to) { added += save_disks(context, vdis, to, name, {}, verify_every_s).added; });
   }
   int load(const std::string& name, const LoadWish& wish = {}) {
     return with_archive(Archive::Purpose::reading,
@@ -43,6 +44,26 @@ class ArchiveTasks : public MemoryClusterTest {
       if (entry.is_regular_file()) files.push_back(entry.path());
     return files;
   }
+  std::string noise(std::size_t size) {
+    std::string bytes(size, '\0');
+    for (char& byte : bytes) byte = static_cast<char>(1 + random_.below(255));
+    return bytes;
+  }
+  // Without a trace in the listing, unless the size changes.
+  void rot(const std::string& file, const std::string& bytes) {
+    const auto time = std::filesystem::last_write_time(file);
+    put_file(file, bytes);
+    std::filesystem::last_write_time(file, time);
+  }
+  std::string largest_file() const {
+    return std::ranges::max(content_files(), {},
+                            [](const std::string& file) { return std::filesystem::file_size(file); });
+  }
+
+  std::uint64_t added = 0;
+
+ private:
+  Random random_{1};
 };
 
 TEST_F(ArchiveTasks, LoadsEachVdiIntoItsPoolWithItsLimits) {
@@ -119,7 +140,7 @@ TEST_F(ArchiveTasks, ADifferenceWithoutItsBaseIsNotReused) {
   const Content base = archive.put(old), difference = archive.put(changed, base);
   ASSERT_EQ(difference.base, base.hash);
   archive.keep("1", difference);
-  std::filesystem::remove(path("archive/" + content_path(base.hash)));  // as by an interrupted deletion
+  archive.remove_others({key_of(difference.hash)});  // as an interrupted deletion may leave it
   archive.keep("2", archive.put(changed));
   EXPECT_EQ(archive.get(difference), changed);
 }
@@ -153,6 +174,113 @@ TEST_F(ArchiveTasks, ASaveIsWholeWhicheverFileWasLostBefore) {
     ASSERT_EQ(save(name), 0);
     EXPECT_EQ(check(name), 0);
   }
+}
+
+TEST_F(ArchiveTasks, ASaveIsWholeWhicheverFileWasCutOrOverwrittenBefore) {
+  make_two_vdis();
+  ASSERT_EQ(save("first"), 0);
+  for (int round = 0; const std::string& file : content_files())
+    for (const bool cut : {true, false}) {
+      const std::string bytes = file_bytes(file), name = std::to_string(++round);
+      if (cut) {
+        rot(file, bytes.substr(0, bytes.size() - 1));
+      } else {
+        put_file(file, bytes.substr(0, 6) + std::string(bytes.size() - 6, 'x'));
+        std::filesystem::last_write_time(file, std::filesystem::file_time_type::clock::now() + std::chrono::hours(1));
+      }
+      ASSERT_EQ(save(name), 0);
+      EXPECT_EQ(check(name), 0);
+    }
+}
+
+TEST_F(ArchiveTasks, ASaveThatVerifiesRepairsSilentDamage) {
+  create("v", 8192);
+  write("v", 0, noise(8192));
+  take_snapshot(vdis, "v", "s");
+  ASSERT_EQ(save("1"), 0);
+  rot(largest_file(), std::string(file_bytes(largest_file())).replace(99, 3, "rot"));
+  ASSERT_EQ(check("1"), exit_code::failed);
+  ASSERT_EQ(save("2", 0), 0);
+  EXPECT_EQ(check("2") + check("1"), 0);
+}
+
+TEST(Scrutiny, EachContentIsDueOnceInAPeriod) {
+  for (ContentKey key = 0; key < 200; key += 7) {
+    int due = 0;
+    for (std::int64_t at = 1234; at < 1234 + 100; at += 10) due += Scrutiny{0, at, at + 10, 100}.is_due(key) ? 1 : 0;
+    EXPECT_EQ(due, 1);
+    EXPECT_FALSE((Scrutiny{0, 50, 40, 100}.is_due(key)));
+    EXPECT_TRUE((Scrutiny{0, 50, 5000, 100}.is_due(key)));
+  }
+}
+
+TEST_F(ArchiveTasks, LoadsWhatIsLeftOfADamagedSave) {
+  create("v", 2 * object_bytes);
+  write("v", 0, noise(8192));
+  write("v", object_bytes, "kept");
+  take_snapshot(vdis, "v", "s");
+  write("v", 0, std::string(8192, 'n'));
+  ASSERT_EQ(save("1"), 0);
+  auto expected = cluster.images();
+  expected.at("v@s").objects.erase(0);
+  delete_all_vdis();
+  put_file(largest_file(), "");
+  std::vector<LostRange> lost;
+  LoadWish wish;
+  wish.lost = &lost;
+  ASSERT_EQ(load("1", wish), 0);
+  EXPECT_EQ(cluster.images(), expected);
+  ASSERT_EQ(lost.size(), 1u);
+  EXPECT_EQ(std::tuple(lost[0].disk, lost[0].offset, lost[0].length), std::tuple("v@s", 0u, object_bytes));
+}
+
+// The parameter is the number of changes that rewrite the whole object. Each save but the last is deleted.
+class ArchiveChains : public ArchiveTasks, public testing::WithParamInterface<std::size_t> {};
+INSTANTIATE_TEST_SUITE_P(Changes, ArchiveChains, testing::Values(2, 17, 48, 97));
+
+TEST_P(ArchiveChains, AHundredSavesAddAtMostThreeTimesTheChanges) {
+  constexpr std::size_t change = 4096, saves = 100;
+  create("v", GetParam() * change);
+  write("v", 0, noise(GetParam() * change));
+  ASSERT_EQ(save("0"), 0);
+  added = 0;
+  for (std::size_t i = 1; i <= saves; ++i) {
+    write("v", i % GetParam() * change, noise(change));
+    ASSERT_EQ(save(std::to_string(i)) + prune({std::to_string(i - 1)}), 0);
+  }
+  EXPECT_LE(added, 3 * saves * change);
+  const auto saved = cluster.images();
+  delete_all_vdis();
+  ASSERT_EQ(load("100"), 0);
+  EXPECT_EQ(cluster.images(), saved);
+}
+
+TEST_F(ArchiveTasks, AChainHasAtMost32Files) {
+  Archive archive(path("archive"), Archive::Purpose::saving);
+  std::string bytes = noise(1u << 16);
+  Content content = archive.put(bytes);
+  std::size_t longest = 0;
+  for (std::size_t i = 0; i < 520; ++i) {
+    ++bytes[i];
+    content = archive.put(bytes, content, true);
+    longest = std::max(longest, content.files().size());
+  }
+  EXPECT_EQ(longest, 32u);
+  EXPECT_EQ(archive.get(content), bytes);
+}
+
+TEST_F(ArchiveTasks, ASaveAtLevel4NeedsTwoFilesForAnObject) {
+  cluster.level = 4;
+  create("v", 65536);
+  write("v", 0, noise(65536));
+  for (unsigned i = 0; i < 3; ++i) {
+    write("v", i, "x");
+    ASSERT_EQ(save(std::to_string(i)), 0);
+  }
+  const Archive archive(path("archive"), Archive::Purpose::reading);
+  const SavedDisk disk = read_save(archive, "2").disks.at(0);
+  EXPECT_EQ(archive.get(disk.pages.at(0)).size(), 80u) << "the format of release 0.2.0";
+  EXPECT_EQ(archive.verify(read_page(archive, disk, 0).at(0).content.hash)->files().size(), 2u);
 }
 
 TEST_F(ArchiveTasks, ADamagedSaveBlocksDeletionsUntilItIsDeleted) {

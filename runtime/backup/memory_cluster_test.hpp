@@ -44,6 +44,7 @@ class MemoryCluster {
 
   std::function<void(const client::SdRequest&)> before_request;  // may throw, or send requests itself
   bool old_release = false;
+  Level level = newest_level;
   client::PoolReport pools;
   client::ClusterReport status;
   client::UsagePage usage;  // apart from its entries
@@ -95,6 +96,11 @@ class MemoryCluster {
     return client::Success{};
   }
   Reply on(const client::ClusterStatus&) { return report(status); }
+  Reply on(const client::UpgradeStatus&) {
+    client::UpgradeReport upgrade;
+    upgrade.level = level;
+    return report(upgrade);
+  }
   Reply on(const client::VdiFlush&) { return client::Success{}; }
   Reply on(const client::VdiGrants&) { return report(client::GrantsReport{}); }
   Reply on(const client::TrashList&) { return report(client::TrashPage{}); }

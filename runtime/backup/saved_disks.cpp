@@ -20,8 +20,8 @@ using json = nlohmann::ordered_json;
 
 constexpr http::JsonLimits save_limits{.bytes = Archive::max_content_bytes, .depth = 8, .values = 1u << 24};
 
-CommandError senseless(std::string_view what) {
-  return {exit_code::failed, fmt::format("the archive is damaged or from a newer release: {} is invalid", what)};
+ArchiveDamage senseless(std::string_view what) {
+  return ArchiveDamage(fmt::format("the archive is damaged or from a newer release: {} is invalid", what));
 }
 
 json as_json(const SavedDisk& disk) {
@@ -37,7 +37,16 @@ json as_json(const SavedDisk& disk) {
   return out;
 }
 
-constexpr std::size_t saved_object_bytes = 2 * sizeof(std::uint64_t) + 2 * sizeof(Content::Hash);
+// Earlier releases take it for an index and refuse the page, so they cannot delete the files that it needs.
+constexpr std::uint64_t page_with_chains = UINT64_MAX;
+
+// All records of a page are equally long, and that length rarely changes, so successive pages differ little.
+std::size_t slots_for_bases(const Page& page) {
+  std::size_t slots = 0;
+  for (const SavedObject& object : page)
+    while (slots < object.content.deeper.size()) slots = 2 * slots + 2;
+  return slots;
+}
 
 std::uint64_t number_from(const nlohmann::json& in, const char* key, std::uint64_t most) {
   const auto& value = in.at(key);
@@ -74,6 +83,13 @@ SavedDisk disk_from(const nlohmann::json& in) {
 }
 
 }  // namespace
+
+std::vector<Content> contents_of(const Page& page) {
+  std::vector<Content> contents;
+  contents.reserve(page.size());
+  for (const SavedObject& object : page) contents.push_back(object.content);
+  return contents;
+}
 
 std::uint64_t SavedDisk::page_count() const {
   constexpr std::uint64_t page_bytes = page_objects * limits::object_size;
@@ -117,14 +133,24 @@ Save parse_save(std::string_view text, const std::string& name) {
   }
 }
 
-Content write_page(Archive& archive, const Page& page, const Content& like) {
+Content write_page(Archive& archive, const Page& page, const Content& like, bool chains) {
   std::string bytes;
   Writer writer(bytes);
+  const std::size_t slots = slots_for_bases(page);
+  if (chains) {
+    writer.u64(page_with_chains);
+    writer.u8(static_cast<std::uint8_t>(slots));
+  }
   for (const SavedObject& object : page) {
     writer.u64(object.index);
     writer.u64(object.source);
     writer.raw({object.content.hash.data(), object.content.hash.size()});
     writer.raw({object.content.base.data(), object.content.base.size()});
+    if (!chains) continue;
+    const std::vector<ContentKey>& deeper = object.content.deeper;
+    writer.u32(object.content.stored_bytes);
+    writer.u8(static_cast<std::uint8_t>(deeper.size()));
+    for (std::size_t i = 0; i < slots; ++i) writer.u64(i < deeper.size() ? deeper[deeper.size() - 1 - i] : 0);
   }
   return archive.put(bytes, like);
 }
@@ -132,12 +158,16 @@ Content write_page(Archive& archive, const Page& page, const Content& like) {
 Page read_page(const Archive& archive, const SavedDisk& disk, std::uint64_t number) {
   const auto found = disk.pages.find(number);
   if (found == disk.pages.end()) return {};
-  return parse_page(archive.get(found->second, SavedDisk::page_objects * saved_object_bytes), disk, number);
+  return parse_page(archive.get(found->second, Archive::max_base_bytes), disk, number);
 }
 
 Page parse_page(std::string_view bytes, const SavedDisk& disk, std::uint64_t number) {
   Page page;
   Reader reader(bytes);
+  const bool chains = Reader(bytes).u64() == page_with_chains;
+  if (chains) reader.u64();
+  const std::size_t slots = chains ? reader.u8() : 0;
+  if (reader.failed() || slots > Content::max_deeper) throw senseless("a page of " + disk.name);
   const std::uint64_t begin = number * SavedDisk::page_objects;
   const std::uint64_t end =
       std::min(begin + SavedDisk::page_objects, (disk.size + limits::object_size - 1) / limits::object_size);
@@ -149,8 +179,14 @@ Page parse_page(std::string_view bytes, const SavedDisk& disk, std::uint64_t num
       const auto raw = reader.bytes(hash->size());
       if (!reader.failed()) std::memcpy(hash->data(), raw.data(), raw.size());
     }
-    if (reader.failed() || object.index < next || object.index >= end) throw senseless("a page of " + disk.name);
-    page.push_back(object);
+    if (chains) object.content.stored_bytes = reader.u32();
+    const std::size_t deeper = chains ? reader.u8() : 0;
+    for (std::size_t i = 0; i < slots; ++i)
+      if (const ContentKey key = reader.u64(); i < deeper) object.content.deeper.push_back(key);
+    std::ranges::reverse(object.content.deeper);
+    if (reader.failed() || deeper > slots || object.index < next || object.index >= end)
+      throw senseless("a page of " + disk.name);
+    page.push_back(std::move(object));
   }
   return page;
 }

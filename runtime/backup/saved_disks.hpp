@@ -21,6 +21,7 @@ struct SavedObject {
   Content content;  // without zeros at its end
 };
 using Page = std::vector<SavedObject>;  // by index
+std::vector<Content> contents_of(const Page& page);
 
 struct SavedDisk {
   static constexpr std::uint64_t page_objects = client::max_mapped_objects;
@@ -40,6 +41,9 @@ struct SavedDisk {
   std::uint64_t page_count() const;
 };
 
+// Brings chains of differences, and pages with the sizes of files: docs/design/backups.md.
+inline constexpr Level archive_chains_level = 5;
+
 struct Save {
   std::int64_t time = 0;         // seconds since 1970
   std::string cluster;           // its id
@@ -53,7 +57,8 @@ struct Save {
 // Those that read throw a CommandError if it makes no sense.
 Content write_save(Archive& archive, const Save& save);
 Save read_save(const Archive& archive, const std::string& name);
-Content write_page(Archive& archive, const Page& page, const Content& like);
+// Without `chains`, it has the format of level 4.
+Content write_page(Archive& archive, const Page& page, const Content& like, bool chains);
 Page read_page(const Archive& archive, const SavedDisk& disk, std::uint64_t number);
 
 // The parsers behind the two.

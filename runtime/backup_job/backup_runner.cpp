@@ -4,6 +4,8 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <future>
+#include <list>
 #include <mutex>
 
 #include "core/api/printable_text.hpp"
@@ -59,21 +61,35 @@ class JobLoop {
   JobLoop(const BackupRunnerOptions& options, std::stop_token stop) : options_(options), stop_(std::move(stop)) {}
 
   void run() {
-    while (!stop_.stop_requested())
-      if (!run_next()) sleep_unless_stopped(stop_, 500ms);
+    while (!stop_.stop_requested()) {
+      start_jobs();
+      if (running_.empty())
+        sleep_unless_stopped(stop_, 500ms);
+      else
+        running_.back().outcome.wait_for(500ms);
+      report_finished();
+    }
   }
 
  private:
-  bool run_next();
+  struct Running {
+    client::BackupJob job;
+    std::future<JobOutcome> outcome;
+  };
+
+  void start_jobs();
+  void report_finished();
   std::vector<client::BackupJob> offered_jobs();
-  JobOutcome attempt(const client::BackupJob& job);
-  void perform(const client::BackupJob& job);
+  // These run on the job's own thread.
+  JobOutcome attempt(const client::BackupJob& job) const;
+  JobOutcome perform(const client::BackupJob& job) const;
   Context job_context() const;
 
   const BackupRunnerOptions& options_;
   const std::stop_token stop_;
   JobClient client_{options_.cluster, stop_};
   JobQueue queue_;
+  std::list<Running> running_;  // last: its destructor waits for the jobs
 };
 
 Context JobLoop::job_context() const {
@@ -100,27 +116,35 @@ std::vector<client::BackupJob> JobLoop::offered_jobs() {
   }
 }
 
-void JobLoop::perform(const client::BackupJob& job) {
+JobOutcome JobLoop::perform(const client::BackupJob& job) const {
   const Context context = job_context();
+  JobClient client(options_.cluster, stop_);
   const S3Url url = parse_s3_url(job.destination);
-  const S3Credentials keys =
-      read_s3_credentials(options_.remote_keys / (job.credentials.empty() ? default_credentials : job.credentials));
+  const auto keys = [&] {
+    return read_s3_credentials(options_.remote_keys /
+                               (job.credentials.empty() ? default_credentials : job.credentials));
+  };
   // A removal also creates the archive if need be: its run may never have been saved.
-  Archive archive(
-      open_archive_bucket({url, keys, [this] { throw_if_stopped(stop_); }, context.warn}, ArchivePurpose::saving));
+  Archive archive(open_archive_bucket({url, keys(), [this] { throw_if_stopped(stop_); }, context.warn, {}, keys},
+                                      ArchivePurpose::saving));
   if (job.removal) {
-    remove_run(client_, archive, job);
+    remove_run(client, archive, job);
     options_.log.info(fmt::format("removed backup '{}' from {}", job.tag, url.text()));
-  } else {
-    save_run(context, client_, archive, job);
-    options_.log.info(
-        fmt::format("saved backup '{}' to {}: {} uploaded", job.tag, url.text(), client::format_size(archive.added())));
+    return {};
+  }
+  save_run(context, client, archive, job);
+  options_.log.info(
+      fmt::format("saved backup '{}' to {}: {} uploaded", job.tag, url.text(), client::format_size(archive.added())));
+  try {
+    return {.verdicts = audit_runs(client, archive, job)};
+  } catch (const CommandError& error) {
+    options_.log.warning(fmt::format("the earlier backups in {} were not checked: {}", url.text(), error.what()));
+    return {};
   }
 }
 
-JobOutcome JobLoop::attempt(const client::BackupJob& job) try {
-  perform(job);
-  return {};
+JobOutcome JobLoop::attempt(const client::BackupJob& job) const try {
+  return perform(job);
 } catch (const CommandError& error) {
   // An empty text would report success.
   return {*error.what() != 0 ? client::printable(error.what()) : "failed", error.code == exit_code::not_now};
@@ -128,24 +152,37 @@ JobOutcome JobLoop::attempt(const client::BackupJob& job) try {
   return {"internal error: " + client::printable(error.what())};
 }
 
-// False: there is nothing to do now.
-bool JobLoop::run_next() try {
+void JobLoop::start_jobs() try {
   const std::vector<client::BackupJob> offered = offered_jobs();
-  const auto job = queue_.next(offered, runner_time());
-  if (!job) return false;
-  const JobOutcome outcome = attempt(*job);
-  throw_if_stopped(stop_);
-  const auto report = queue_.on_finished(*job, outcome, runner_time());
-  if (!report) return true;
-  if (!outcome.error.empty())
-    options_.log.warning(fmt::format("backup '{}' could not be {}, and will be retried: {}", job->tag,
-                                     job->removal ? "removed" : "saved", outcome.error));
-  client_.call_until_done(*report);
-  return true;
+  while (const auto job = queue_.next(offered, runner_time())) {
+    // If no thread can be started, report_finished performs the job.
+    const auto policy = std::launch::async | std::launch::deferred;
+    running_.push_back({*job, std::async(policy, &JobLoop::attempt, this, *job)});
+  }
+} catch (const std::exception& error) {
+  options_.log.debug(fmt::format("backup jobs are delayed: {}", error.what()));
+}
+
+void JobLoop::report_finished() try {
+  for (auto at = running_.begin(); at != running_.end();) {
+    if (at->outcome.wait_for(0ms) == std::future_status::timeout) {
+      ++at;
+      continue;
+    }
+    const client::BackupJob job = std::move(at->job);
+    const JobOutcome outcome = at->outcome.get();
+    at = running_.erase(at);
+    const auto report = queue_.on_finished(job, outcome, runner_time());
+    throw_if_stopped(stop_);
+    if (!report) continue;
+    if (!outcome.error.empty())
+      options_.log.warning(fmt::format("backup '{}' could not be {}, and will be retried: {}", job.tag,
+                                       job.removal ? "removed" : "saved", outcome.error));
+    client_.call_until_done(*report);
+  }
 } catch (const std::exception& error) {
   // A job whose report was lost is offered again.
   options_.log.debug(fmt::format("backup jobs are delayed: {}", error.what()));
-  return false;
 }
 
 }  // namespace

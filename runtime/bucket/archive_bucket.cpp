@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <future>
+#include <map>
 
 #include "runtime/backup/error.hpp"
 
@@ -22,6 +23,7 @@ class ArchiveBucket final : public ArchiveStorage {
 
   const std::string& id() const override { return id_; }
   std::vector<std::string> saves() override;
+  std::int64_t save_time(const std::string& name) override { return save_times_[name]; }
   std::optional<std::string> read_save(const std::string& name) override {
     if (name.empty() || name.contains('/')) return std::nullopt;
     return client_.get("saves/" + name, max_line_file_bytes);
@@ -39,31 +41,47 @@ class ArchiveBucket final : public ArchiveStorage {
     return client_.create(content_path(hash), file) == S3Client::Created::yes;
   }
   void list_contents(const ContentVisitor& visit) override;
-  std::uint64_t remove_contents_except(const std::vector<ContentHash>& needed) override;
+  std::uint64_t remove_contents_except(const std::vector<ContentKey>& needed) override;
 
  private:
   bool read_id();
   void expect_empty();
+  void lock(const BucketAccess& access, ArchivePurpose purpose);
+  S3Fence* fence() { return lock_ ? lock_->fence() : nullptr; }
 
   S3Client client_;
   std::unique_ptr<BucketLock> lock_;  // null for reading
   std::string id_;
+  std::map<std::string, std::int64_t> save_times_;
 };
 
 ArchiveBucket::ArchiveBucket(const BucketAccess& access, ArchivePurpose purpose)
     : client_(access.url, access.credentials,
-              access.transport ? access.transport : curl_transport(access.url.timeout_s, access.credentials.ca_file),
-              access.cancel) {
+              access.transport ? access.transport
+                               : curl_transport(access.url.timeout_s, access.credentials.ca_file, access.exits_soon),
+              access.cancel, access.reread_credentials) {
   const bool exists = read_id();
   if (!exists && purpose != ArchivePurpose::saving)
     throw CommandError(exit_code::missing, fmt::format("there is no archive in {}", access.url.text()));
   if (purpose == ArchivePurpose::reading) return;
   if (!exists) expect_empty();
-  lock_ = std::make_unique<BucketLock>(client_, access.notice);
+  lock(access, purpose);
   if (exists || read_id()) return;
   const std::string header = new_archive_header();
-  client_.put("archive", header, lock_->fence());
+  client_.put("archive", header, fence());
   id_ = archive_id(header, {});
+}
+
+void ArchiveBucket::lock(const BucketAccess& access, ArchivePurpose purpose) try {
+  if (purpose == ArchivePurpose::removing && access.without_lock)
+    BucketLock::expect_no_writer(client_);
+  else
+    lock_ = std::make_unique<BucketLock>(client_, access.notice);
+} catch (const CommandError& error) {
+  if (error.code != exit_code::full || purpose != ArchivePurpose::removing) throw;
+  throw CommandError(error.code, fmt::format("{}, so it takes no lock; pause all schedules and saves that use this "
+                                             "archive, then pass --without-lock",
+                                             error.what()));
 }
 
 bool ArchiveBucket::read_id() {
@@ -86,20 +104,22 @@ std::vector<std::string> ArchiveBucket::saves() {
   client_.list("saves/", max_listed_saves, [&](const S3Object& object) { objects.push_back(object); });
   std::ranges::stable_sort(objects, {}, &S3Object::modified);
   std::vector<std::string> names;
-  for (S3Object& object : objects)
+  for (S3Object& object : objects) {
+    save_times_[object.key] = object.modified;
     if (!object.key.contains('/')) names.push_back(std::move(object.key));
+  }
   return names;
 }
 
 void ArchiveBucket::commit_save(const std::string& name, std::string_view line) try {
-  client_.put("saves/" + name, line, lock_->fence());
+  client_.put("saves/" + name, line, fence());
 } catch (const CommandError& error) {
   if (lock_->fence()->unanswered == 0) throw;
   throw CommandError(error.code, fmt::format("{}; the save is either complete or absent", error.what()));
 }
 
 void ArchiveBucket::remove_save(const std::string& name) {
-  client_.remove("saves/" + name, lock_->fence());
+  client_.remove("saves/" + name, fence());
   if (read_save(name))
     throw CommandError(exit_code::failed, fmt::format("the endpoint still has the save '{}' after deleting it", name));
 }
@@ -107,24 +127,23 @@ void ArchiveBucket::remove_save(const std::string& name) {
 void ArchiveBucket::list_contents(const ContentVisitor& visit) {
   client_.list("contents/", max_listed_contents, [&](const S3Object& object) {
     const auto hash = hash_from(object.key.substr(object.key.find('/') + 1));
-    if (hash && content_path(*hash) == "contents/" + object.key) visit(*hash, object.size);
+    if (hash && content_path(*hash) == "contents/" + object.key) visit(*hash, {object.size, object.modified});
   });
 }
 
-std::uint64_t ArchiveBucket::remove_contents_except(const std::vector<ContentHash>& needed) {
+std::uint64_t ArchiveBucket::remove_contents_except(const std::vector<ContentKey>& needed) {
   std::vector<ContentHash> garbage;
   std::uint64_t bytes = 0;
-  list_contents([&](const ContentHash& hash, std::uint64_t size) {
-    if (garbage.size() == max_garbage || std::ranges::binary_search(needed, hash)) return;
+  list_contents([&](const ContentHash& hash, const StoredFile& file) {
+    if (garbage.size() == max_garbage || std::ranges::binary_search(needed, key_of(hash))) return;
     garbage.push_back(hash);
-    bytes += size;
+    bytes += file.bytes;
   });
   // Not DeleteObjects: its body could arrive after the lease has ended, and some servers lack it.
   std::atomic<std::size_t> next = 0;
   const auto work = [&] {
     try {
-      for (std::size_t i = next++; i < garbage.size(); i = next++)
-        client_.remove(content_path(garbage[i]), lock_->fence());
+      for (std::size_t i = next++; i < garbage.size(); i = next++) client_.remove(content_path(garbage[i]), fence());
     } catch (...) {
       next = garbage.size();
       throw;

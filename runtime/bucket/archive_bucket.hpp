@@ -16,7 +16,10 @@ struct BucketAccess {
   S3Credentials credentials{};
   CancelCheck cancel{};
   BucketLock::Notice notice{};
-  std::shared_ptr<HttpTransport> transport{};  // null: libcurl
+  std::shared_ptr<HttpTransport> transport{};           // null: libcurl
+  std::function<S3Credentials()> reread_credentials{};  // when a session token has expired
+  bool exits_soon = false;                              // see curl_transport
+  bool without_lock = false;  // of a removal: the user vouches that no other writer starts meanwhile
 };
 
 // The bucket must exist. For saving, an empty prefix becomes an archive.

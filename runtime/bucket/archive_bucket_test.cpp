@@ -216,6 +216,142 @@ TEST_F(BucketArchive, ADamagedSaveStopsRemovalsButNotBackups) {
   EXPECT_THAT(verify_saves(), ElementsAre("1", "2"));
 }
 
+TEST_F(BucketArchive, EachRunFindsEarlierRunsThatAreDamagedOrMissing) {
+  for (const unsigned run : {1u, 2u, 3u}) save(run);
+  client::BackupJob third = job(3);
+  third.saved = {{1, 1, "1"}, {2, 2, "2"}};
+  const auto audit = [&] {
+    Archive archive = open();
+    for (const client::SavedRun& run : audit_runs(vdis, archive, third))
+      third.saved.at(run.run - 1).damage = run.damage;
+    return std::pair(third.saved[0].damage, third.saved[1].damage);
+  };
+  const std::pair<std::string, std::string> none;
+  EXPECT_EQ(audit(), none);
+  const auto before = bucket->objects;
+  const Archive reader = open(ArchivePurpose::reading);
+  const ContentHash second = read_page(reader, read_save(reader, "2").disks.at(0), 0).at(0).content.hash;
+  bucket->objects.erase("p/saves/1");
+  bucket->objects.at("p/" + content_path(second)).back() ^= 1;
+  third.verify_every_s = 1;
+  EXPECT_EQ(audit(), std::pair(std::string("missing"), hash_text(second)));
+  third.verify_every_s = UINT32_MAX;
+  EXPECT_EQ(audit().second, hash_text(second)) << "it is not forgotten";
+  bucket->objects = before;
+  EXPECT_EQ(audit(), none);
+}
+
+class DamagedBucket : public BucketArchive, public testing::WithParamInterface<unsigned> {};
+INSTANTIATE_TEST_SUITE_P(Seeds, DamagedBucket, testing::Range(0u, 8u));
+
+// Each backup verifies everything. Whatever it then calls good is loaded, and whatever it calls damaged must not load.
+TEST_P(DamagedBucket, TheVerdictsOfASchedulesRunsAreTrue) {
+  Random random(GetParam());
+  std::vector<client::SavedRun> runs;
+  for (std::uint64_t run = 10; run < 34; ++run) {
+    const std::string tag = std::to_string(run);
+    if (random.below(4) != 0) write("v", random.below(8000), tag);
+    take_snapshot(vdis, "v", tag);
+    client::BackupJob next = job(run);
+    next.verify_every_s = 1;
+    next.saved = runs;
+    {
+      Archive archive = open();
+      save_run(context, vdis, archive, next);
+      for (const client::SavedRun& verdict : audit_runs(vdis, archive, next))
+        std::ranges::find(runs, verdict.run, &client::SavedRun::run)->damage = verdict.damage;
+    }
+    runs.push_back({run, run, tag});
+    for (const client::SavedRun& each : runs) {
+      const Archive archive = open(ArchivePurpose::reading);
+      const std::string prefix = tag + "-" + each.tag + "-";
+      const std::string error = failure_of([&] {
+        load_disks(context, vdis, archive, read_save(archive, each.tag),
+                   {.disks = {}, .prefix = prefix, .redundancy = {}});
+      });
+      ASSERT_EQ(error.empty(), each.damage.empty()) << each.tag << " after " << tag << ": " << error << each.damage;
+      if (!error.empty()) continue;
+      EXPECT_EQ(image(prefix + "v"), image("v@" + each.tag));
+      vdis.call(client::VdiDelete{prefix + "v"});
+    }
+    if (runs.size() > 4 && failure_of([&] { remove(runs.front().run); }).empty()) runs.erase(runs.begin());
+    if (random.below(3) != 0) continue;
+    // The first object is the archive's header.
+    const auto file =
+        std::next(bucket->objects.begin(), static_cast<int>(1 + random.below(bucket->objects.size() - 1)));
+    if (const std::uint64_t how = random.below(3); how == 0 || file->second.empty())
+      bucket->objects.erase(file);
+    else if (how == 1)
+      file->second.resize(file->second.size() / 2);
+    else
+      file->second[file->second.size() / 2] ^= 1;
+  }
+}
+
+TEST_F(BucketArchive, AFileThatCannotBeReadIsNoBase) {
+  save(1);
+  const Archive reader = open(ArchivePurpose::reading);
+  const std::string path = content_path(read_page(reader, read_save(reader, "1").disks.at(0), 0).at(0).content.hash);
+  bucket->network = [&](const HttpRequest& request) -> Result {
+    return request.path.ends_with(path) ? bucket->error(403, "InvalidObjectState") : bucket->serve(request);
+  };
+  save(2);
+  bucket->network = nullptr;
+  EXPECT_EQ(read_page(reader, read_save(reader, "2").disks.at(0), 0).at(0).content.files().size(), 1u);
+}
+
+TEST_F(BucketArchive, AFullBucketIsPrunedWithoutALock) {
+  save(1);
+  save(2);
+  BucketAccess access = bucket->access();
+  const auto prune = [&] {
+    Archive archive(open_archive_bucket(access, ArchivePurpose::removing));
+    delete_saves(archive, {"2"});
+  };
+  {
+    const Archive writer = open();
+    access.without_lock = true;
+    EXPECT_THAT(failure_of(prune), HasSubstr("another process"));
+  }
+  bucket->network = [&](const HttpRequest& request) -> Result {
+    return request.method == "PUT" ? bucket->error(400, "XMinioAdminBucketQuotaExceeded") : bucket->serve(request);
+  };
+  access.without_lock = false;
+  EXPECT_THAT(failure_of(prune), HasSubstr("--without-lock"));
+  access.without_lock = true;
+  EXPECT_EQ(failure_of(prune), "");
+  EXPECT_THAT(verify_saves(), ElementsAre("1"));
+}
+
+TEST_F(BucketArchive, AServerMayDenyReadsOfMissingKeys) {
+  bucket->network = [&](const HttpRequest& request) -> Result {
+    const HttpReply reply = bucket->serve(request);
+    return reply.status == 404 ? bucket->error(403, "AccessDenied") : reply;
+  };
+  save(1);
+  EXPECT_THAT(verify_saves(), ElementsAre("1"));
+  bucket->network = [&](const HttpRequest& request) -> Result {
+    return request.path.ends_with("/archive") ? bucket->error(403, "AccessDenied") : bucket->serve(request);
+  };
+  EXPECT_THAT(failure_of([&] { save(2); }), HasSubstr("AccessDenied"));
+}
+
+TEST_F(BucketArchive, AnExpiredTokenIsReadAgain) {
+  save(1);
+  bucket->network = [&](const HttpRequest& request) -> Result {
+    const bool renewed = request.headers.get("x-amz-security-token") == "new";
+    return renewed ? bucket->serve(request) : bucket->error(400, "ExpiredToken");
+  };
+  BucketAccess access = bucket->access();
+  const auto list = [&] {
+    EXPECT_THAT(open_archive_bucket(access, ArchivePurpose::reading)->saves(), ElementsAre("1"));
+  };
+  access.reread_credentials = [&] { return bucket->access().credentials; };
+  EXPECT_THAT(failure_of(list), HasSubstr("ExpiredToken"));
+  access.reread_credentials = [] { return S3Credentials{"key", "secret", "new"}; };
+  EXPECT_EQ(failure_of(list), "");
+}
+
 TEST_F(BucketArchive, ForeignObjectsAreNoArchive) {
   bucket->objects["p/photo"] = "foreign";
   EXPECT_THAT(failure_of([&] { save(1); }), HasSubstr("not empty"));

@@ -29,6 +29,12 @@ http::Moment lock_end(std::string_view name) {
   return end_s >> 36 == 0 && !name.contains('/') ? static_cast<http::Moment>(end_s) * 1000 : 0;
 }
 
+CommandError locked_error(const S3Client& client, http::Moment end) {
+  return {exit_code::not_now,
+          fmt::format("another process is writing to the archive {} (locked until {}); nothing was changed",
+                      client.url().text(), http::iso_date(end, false))};
+}
+
 }  // namespace
 
 BucketLock::BucketLock(S3Client& client)
@@ -102,6 +108,11 @@ std::set<std::string> BucketLock::other_locks() {
   return others;
 }
 
+void BucketLock::expect_no_writer(S3Client& client) {
+  const std::set<std::string> others = BucketLock(client).other_locks();
+  if (!others.empty()) throw locked_error(client, lock_end(*others.rbegin()));
+}
+
 void BucketLock::acquire(const Notice& notice) {
   constexpr std::int64_t poll_ms = 1000;
   const std::int64_t max_wait_ms = std::max(max_lock_wait_ms, 2 * lease_ms_);
@@ -120,10 +131,7 @@ void BucketLock::acquire(const Notice& notice) {
     const http::Moment end = lock_end(*others.rbegin());
     const std::int64_t left_ms = end - client_.server_time();
     if (!std::ranges::includes(first_seen, others) || std::max(left_ms, waited_ms) > max_wait_ms)
-      throw CommandError(exit_code::not_now,
-                         fmt::format("another process is writing to the archive {} (locked until {}); "
-                                     "nothing was changed",
-                                     client_.url().text(), http::iso_date(end, false)));
+      throw locked_error(client_, end);
     if (waited_ms == 0)
       notice(fmt::format("waiting up to {} s for the lock on {}", left_ms / 1000 + 1, client_.url().text()));
     client_.back_off(poll_ms);

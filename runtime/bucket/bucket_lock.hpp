@@ -32,6 +32,9 @@ class BucketLock {
   BucketLock(const BucketLock&) = delete;
   BucketLock& operator=(const BucketLock&) = delete;
 
+  // Without uploading anything. Throws a CommandError (not_now) if a lock is valid.
+  static void expect_no_writer(S3Client& client);
+
   void expect_held() const { (void)fence_.deadline(client_.server_time()); }
   S3Fence* fence() { return &fence_; }
   bool has_conditional_writes() const { return conditional_writes_; }

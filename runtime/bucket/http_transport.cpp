@@ -131,7 +131,8 @@ HttpFailure curl_failure(CURLcode code, std::string detail, bool sent) {
 
 class CurlTransport final : public HttpTransport {
  public:
-  CurlTransport(std::int64_t timeout_s, std::string ca_file) : timeout_s_(timeout_s), ca_file_(std::move(ca_file)) {}
+  CurlTransport(std::int64_t timeout_s, std::string ca_file, bool exits_soon)
+      : timeout_s_(timeout_s), ca_file_(std::move(ca_file)), exits_soon_(exits_soon) {}
 
   std::expected<HttpReply, HttpFailure> exchange(const HttpRequest& request, const CancelCheck& cancel) override {
     CurlExchange state{*this, cancel, request.max_reply_bytes};
@@ -176,7 +177,7 @@ class CurlTransport final : public HttpTransport {
   void configure(CURL* curl) const {
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
 #if LIBCURL_VERSION_NUM >= 0x075700
-    curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);  // do not wait for a name lookup that hangs
+    curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, exits_soon_ ? 1L : 0L);
 #endif
     curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
     curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
@@ -191,14 +192,15 @@ class CurlTransport final : public HttpTransport {
 
   const long timeout_s_;
   const std::string ca_file_;
+  [[maybe_unused]] const bool exits_soon_;
   std::mutex mutex_;
   std::vector<CurlHandle> idle_;  // with their open connections; at most one for each concurrent caller
 };
 
 }  // namespace
 
-std::shared_ptr<HttpTransport> curl_transport(std::int64_t timeout_s, const std::string& ca_file) {
-  return std::make_shared<CurlTransport>(timeout_s, ca_file);
+std::shared_ptr<HttpTransport> curl_transport(std::int64_t timeout_s, const std::string& ca_file, bool exits_soon) {
+  return std::make_shared<CurlTransport>(timeout_s, ca_file, exits_soon);
 }
 
 }  // namespace sd::backup

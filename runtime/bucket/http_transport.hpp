@@ -48,7 +48,7 @@ class HttpTransport {
 };
 
 // An exchange fails if connecting takes `timeout_s`, or the transfer stays below 1 KiB/s for that long. The process
-// must ignore SIGPIPE.
-std::shared_ptr<HttpTransport> curl_transport(std::int64_t timeout_s, const std::string& ca_file);
+// must ignore SIGPIPE. With `exits_soon`, a name lookup that hangs is abandoned, which leaks its thread.
+std::shared_ptr<HttpTransport> curl_transport(std::int64_t timeout_s, const std::string& ca_file, bool exits_soon);
 
 }  // namespace sd::backup

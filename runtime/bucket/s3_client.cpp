@@ -37,26 +37,49 @@ std::string_view advice_for(std::string_view code) {
 
 }  // namespace
 
-S3Client::S3Client(S3Url url, S3Credentials keys, std::shared_ptr<HttpTransport> transport, CancelCheck cancel)
+S3Client::S3Client(S3Url url, S3Credentials keys, std::shared_ptr<HttpTransport> transport, CancelCheck cancel,
+                   std::function<S3Credentials()> reread_keys)
     : url_(std::move(url)),
-      keys_(std::move(keys)),
+      reread_keys_(std::move(reread_keys)),
       transport_(std::move(transport)),
       cancel_(std::move(cancel)),
       clock_offset_ms_(std::time(nullptr) * 1000 - transport_->monotonic_ms()),
+      keys_(std::move(keys)),
       region_(url_.region.empty() ? keys_.region : url_.region) {}
 
 S3Client::S3Client(const S3Client& other, CancelCheck cancel)
     : url_(other.url_),
-      keys_(other.keys_),
+      reread_keys_(other.reread_keys_),
       transport_(other.transport_),
       cancel_(std::move(cancel)),
       clock_offset_ms_(other.clock_offset_ms_.load()),
       reached_(other.reached_.load()),
+      keys_(other.keys()),
       region_(other.region()) {}
 
 std::string S3Client::region() const {
-  const std::lock_guard guard(region_mutex_);
+  const std::lock_guard guard(mutex_);
   return region_.empty() ? "us-east-1" : region_;
+}
+
+S3Credentials S3Client::keys() const {
+  const std::lock_guard guard(mutex_);
+  return keys_;
+}
+
+bool S3Client::has_newer_keys(const S3Credentials& used) try {
+  const std::lock_guard guard(mutex_);
+  if (keys_ == used && reread_keys_) keys_ = reread_keys_();
+  return keys_ != used;
+} catch (const CommandError&) {
+  return false;  // the expired token is the better message
+}
+
+// AWS often names the endpoint with the bucket in front.
+std::string S3Client::url_at(std::string_view endpoint) const {
+  S3Url url = url_;
+  url.host = endpoint.substr(endpoint.starts_with(url.bucket + ".s3") ? url.bucket.size() + 1 : 0);
+  return url.text();
 }
 
 // --- Attempts
@@ -82,10 +105,10 @@ S3Client::Failure S3Client::diagnose(const HttpReply& reply, const S3ErrorDocume
   if (other_region) text += fmt::format("; the bucket is in region {}", named);
   if (status / 100 == 3)
     return {fmt::format("{}; redirects are not followed, so put the bucket's endpoint in the URL{}{}", text,
-                        error.endpoint.empty() ? "" : ": ", error.endpoint),
+                        error.endpoint.empty() ? "" : ": ", error.endpoint.empty() ? "" : url_at(error.endpoint)),
             false, exit_code::failed};
   if (other_region && url_.region.empty()) {
-    const std::lock_guard guard(region_mutex_);
+    const std::lock_guard guard(mutex_);
     region_ = named;
     return {text, true, exit_code::failed};
   }
@@ -107,7 +130,8 @@ std::expected<HttpReply, S3Client::Failure> S3Client::attempt(const Operation& w
   const http::Moment signed_at = server_time();
   const std::string signed_region = region();
   const auto deadline = what.fence ? std::optional(what.fence->deadline(signed_at)) : std::nullopt;
-  sign_s3_request(request, keys_, signed_region, signed_at, deadline);
+  const S3Credentials signed_by = keys();
+  sign_s3_request(request, signed_by, signed_region, signed_at, deadline);
 
   if (what.fence) ++what.fence->unanswered;
   auto reply = transport_->exchange(request, cancel_);
@@ -128,6 +152,8 @@ std::expected<HttpReply, S3Client::Failure> S3Client::attempt(const Operation& w
   Failure failure = diagnose(*reply, error, signed_region);
   constexpr http::Moment harmless_skew_ms = 60'000;
   if (std::abs(server_time() - signed_at) > harmless_skew_ms || (deadline && server_time() >= *deadline))
+    failure.transient = true;
+  if (is_one_of(error.code, {"ExpiredToken", "TokenRefreshRequired"}) && has_newer_keys(signed_by))
     failure.transient = true;
   return std::unexpected(std::move(failure));
 }
@@ -167,12 +193,20 @@ std::optional<std::string> S3Client::get(const std::string& key, std::size_t max
   const bool ranged = max_bytes < max_error_bytes;
   if (ranged) what.request.headers.add("range", fmt::format("bytes=0-{}", max_bytes - 1));
   what.request.max_reply_bytes = std::max(max_bytes, max_error_bytes);
+  bool may_be_missing = true;
   what.accepts = [&](const HttpReply& reply, const std::string& code) {
+    if (reply.status == 403) return may_be_missing && code == "AccessDenied";
     if (reply.status == 404) return code == "NoSuchKey";
     if (reply.status == 416) return ranged;  // the object is empty
     return code.empty() && !reply.body.starts_with('<') && (reply.status == 200 || (ranged && reply.status == 206));
   };
   HttpReply reply = perform(what);
+  // A server may hide that a key is missing from a user who can list only a prefix.
+  if (reply.status == 403) {
+    if (std::ranges::count(list_page(key, {}).objects, "", &S3Object::key) == 0) return std::nullopt;
+    may_be_missing = false;
+    reply = perform(what);
+  }
   if (reply.status == 404) return std::nullopt;
   reply.body.resize(reply.status == 416 ? 0 : std::min(reply.body.size(), max_bytes));
   return std::move(reply.body);

@@ -27,7 +27,8 @@ struct S3Fence {
 
 class S3Client {
  public:
-  S3Client(S3Url url, S3Credentials keys, std::shared_ptr<HttpTransport> transport, CancelCheck cancel);
+  S3Client(S3Url url, S3Credentials keys, std::shared_ptr<HttpTransport> transport, CancelCheck cancel,
+           std::function<S3Credentials()> reread_keys = {});
   // A client of the same bucket that is cancelled separately.
   S3Client(const S3Client& other, CancelCheck cancel);
 
@@ -71,14 +72,18 @@ class S3Client {
   Failure diagnose(const HttpReply& reply, const S3ErrorDocument& error, const std::string& signed_region);
   std::string bucket_path() const { return url_.virtual_host ? "" : "/" + url_.bucket; }
   std::string region() const;
+  S3Credentials keys() const;
+  bool has_newer_keys(const S3Credentials& used);
+  std::string url_at(std::string_view endpoint) const;
 
   const S3Url url_;
-  const S3Credentials keys_;
+  const std::function<S3Credentials()> reread_keys_;
   const std::shared_ptr<HttpTransport> transport_;
   const CancelCheck cancel_;
   std::atomic<std::int64_t> clock_offset_ms_;
   std::atomic<bool> reached_ = false;  // the endpoint has replied as S3 does
-  mutable std::mutex region_mutex_;
+  mutable std::mutex mutex_;           // of the next two
+  S3Credentials keys_;
   std::string region_;
 };
 

@@ -136,7 +136,8 @@ TEST_F(S3Requests, OnlyNoSuchKeyMeansThatAnObjectIsAbsent) {
            {bucket->reply(404, "<html/>"), "not an S3 reply"},
            {bucket->error(404, "NoSuchBucket"), "create the bucket"},
            {bucket->error(403, "AccessDenied"), "needs permission"},
-           {bucket->error(301, "PermanentRedirect", "<Endpoint>there</Endpoint>"), "endpoint in the URL: there"}}) {
+           {bucket->error(301, "PermanentRedirect", "<Endpoint>b.s3.there</Endpoint>"),
+            "URL: s3+http://s3.there/b/"}}) {
     reply_with({reply});
     EXPECT_THAT(failure_of([&] { connect().get("k", 10); }), HasSubstr(text));
     EXPECT_LE(bucket->requests, 2);  // one more with the server's time

@@ -114,6 +114,8 @@ S3Url parse_s3_url(std::string_view text) {
   url.bucket = take_until(path, '/');
   require_of_url(is_word(url.bucket, ".-_") && !url.bucket.starts_with('.') && url.bucket.size() <= 255,
                  "a valid bucket name must follow the host, as in s3+https://HOST/BUCKET");
+  require_of_url(!url.host.starts_with(url.bucket + ".s3") || !url.host.ends_with(".amazonaws.com"),
+                 "the host must not repeat the bucket; write s3+https://s3.REGION.amazonaws.com/BUCKET");
   url.prefix = url_prefix(path);
   return url;
 }

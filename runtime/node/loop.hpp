@@ -46,7 +46,7 @@ struct LoopOptions {
   // Called once, when everything listens: other services of this process begin then.
   std::function<void(const Log&, const Inspector&)> started;
   // Called about once a second, on the loop's thread. It must not block.
-  std::function<void(const Node&)> watch;
+  std::function<void(Node&)> watch;
 };
 
 inline constexpr int exit_gave_up = 3;

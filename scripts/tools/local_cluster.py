@@ -27,15 +27,17 @@ def wait_until(what: str, condition: Callable[[], object], timeout_s: float = TI
 class Node:
     """One sheep. Its directory, log and NBD socket are `directory`, `directory`.log and `directory`.sock."""
 
-    def __init__(self, directory: Path, port: int, nbd_port: int, options: list[str]) -> None:
+    def __init__(self, directory: Path, port: int, nbd_port: int, options: list[str],
+                 programs: Path = BINARIES) -> None:
         self.directory, self.port, self.nbd_port, self.options = directory, port, nbd_port, options
         self.log, self.nbd_socket = directory.with_suffix(".log"), directory.with_suffix(".sock")
+        self.programs = programs
         self.process: subprocess.Popen[bytes] | None = None
 
     def start(self, runner: Sequence[str] = ()) -> None:
         """Returns when the node accepts connections. `runner` is a command that runs sheep, such as a profiler."""
-        command = [*runner, BINARIES / "sheep", "-b", HOST, "-p", self.port, "--nbd", "--nbd-port", self.nbd_port,
-                   "--nbd-socket", self.nbd_socket, *self.options, self.directory]
+        command = [*runner, self.programs / "sheep", "-b", HOST, "-p", self.port, "--nbd",
+                   "--nbd-port", self.nbd_port, "--nbd-socket", self.nbd_socket, *self.options, self.directory]
         if "--nfs" in self.options:
             command = [*WITHOUT_RPCBIND, *command]
         with self.log.open("ab") as log:
@@ -51,9 +53,9 @@ class Node:
             self.process = None
 
     def run_dog(self, *arguments: object) -> subprocess.CompletedProcess[str]:
-        command = [BINARIES / "dog", "-a", HOST, "-p", self.port, *arguments]
+        command = [self.programs / "dog", "-a", HOST, "-p", self.port, *arguments]
         return subprocess.run(list(map(str, command)), stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=TIMEOUT_S, check=False)
+                              errors="replace", timeout=TIMEOUT_S, check=False)
 
     def dog(self, *arguments: object) -> Any:
         """The JSON output of a command that must succeed."""

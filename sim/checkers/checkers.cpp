@@ -9,6 +9,7 @@
 #include "sim/faults/evil.hpp"
 #include "sim/guests/guest.hpp"
 #include "sim/machines/node_machine.hpp"
+#include "sim/operators/pool_operator.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {
@@ -139,7 +140,8 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
     world_.fail(Violation::Class::safety, machine.name() + "'s term or commit index goes back");
   // No fault of the run damages what is stored: then nothing may count as damaged, and nothing be replaced.
   if ((world_.config.faults & (damaging_faults | bit(FaultClass::evil))) == 0 && !world_.config.scripted &&
-      status.damaged_blocks > 0)
+      status.damaged_blocks > 0 &&
+      std::ranges::none_of(world_.nodes, [](const auto& each) { return each->disk.stats().flipped_bits > 0; }))
     world_.fail(Violation::Class::safety, machine.name() + " took blocks for damaged that nobody has damaged");
 #ifdef SD_SIM_BUGS
   // Nor does any fault change a strip together with its checksums.
@@ -158,6 +160,7 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
 
 void Checkers::on_fatal(const NodeMachine& machine) {
   world_.trace(machine.name(), "gives up: " + machine.node()->fatal());
+  if (world_.pool_operator && world_.pool_operator->renames_refused(machine.id())) return;
   // A liar may say so much of itself that nobody listens to it any more. And it may tell a node that has no lease, and
   // so cannot know better, that its disk is old.
   if (world_.evil && (world_.evil->about_log() || world_.evil->node() == machine.id() ||

@@ -30,6 +30,15 @@ void Auditor::want(const cluster::Vdi& vdi, Time delay) {
   context_.after(delay, [this, identity = vdi.known_as] { read(identity, 0); });
 }
 
+// A mirror repairs its VDIs, but not the snapshots and clones that were made of them.
+bool Auditor::may_stay_damaged(std::uint64_t identity, const Reply& reply) const {
+  const auto* failure = reply ? std::get_if<client::Failure>(&*reply) : nullptr;
+  const cluster::Vdi* vdi = identities_of(site_.state())[identity];
+  return site_.was_damaged && site_.mirror() && failure && failure->error == client::SdError::eio && vdi &&
+         std::ranges::count(context_.plan.local, vdi->name) == 0 && !vdi->tag.starts_with(cluster::mirror_prefix) &&
+         !(vdi->is_disk() && cluster::has_member(*site_.mirror(), vdi->name));
+}
+
 void Auditor::read(std::uint64_t identity, std::uint32_t first) {
   const cluster::Vdi* vdi = identities_of(site_.state())[identity];
   const std::uint32_t end = vdi ? std::min(first + region_cells, context_.plan.cells_within(vdi->size)) : 0;
@@ -42,6 +51,7 @@ void Auditor::read(std::uint64_t identity, std::uint32_t first) {
   const std::string name = site_.name + "/" + vdi->full_name();
   site_.call(request, [=, this, began = context_.now, is_live = vdi->is_disk()](const Reply& reply) {
     const client::Data* data = data_of(reply);
+    if (!data && may_stay_damaged(identity, reply)) return read(identity, first + region_cells);
     if (!data) {
       last_error_ = name + ": " + error_of(reply);
       return context_.after(milliseconds(500), [=, this] { read(identity, first); });

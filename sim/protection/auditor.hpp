@@ -15,6 +15,7 @@ class Auditor {
 
  private:
   void want(const cluster::Vdi& vdi, Time delay);
+  bool may_stay_damaged(std::uint64_t identity, const Reply& reply) const;
   void read(std::uint64_t identity, std::uint32_t first);
 
   Context& context_;

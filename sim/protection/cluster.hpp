@@ -40,6 +40,7 @@ class Cluster final : Watcher, TraceSink {
   LogFollower log;
   Caller caller;
   std::vector<std::function<void()>> power_observers;  // called when all nodes lose power
+  bool was_damaged = false;                            // see CopyDamage
 
  private:
   void on_step(const NodeMachine& machine) override { log.on_step(context_.now, machine); }

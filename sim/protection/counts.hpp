@@ -38,6 +38,8 @@
   X(link_messages_late)               \
   X(link_messages_corrupted)          \
   X(mirror_member_changes)            \
+  X(copies_seeded)                    \
+  X(copies_damaged)                   \
   X(lag_findings)                     \
   X(planned_switch_overs)             \
   X(forced_promotions)                \

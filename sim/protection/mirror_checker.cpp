@@ -58,6 +58,10 @@ void MirrorChecker::on_transition(const Transition& change, Side& side, Side& pe
     side.disturbed = after->transfer.index == before->transfer.index;
     if (after->transfer.progress.objects > 0) context_.count(Count::transfers_resumed);
   }
+  if (after->transfer.seeded_until > before->transfer.seeded_until) {
+    side.disturbed = true;  // it also sends what the other VDI has changed
+    context_.count(Count::copies_seeded);
+  }
   const bool switches = after->current != before->current || !change.made.empty();
   if (change.did<cluster::AdvanceTransfer>() && switches) on_switch(change, side, peer);
 }
@@ -97,11 +101,16 @@ void MirrorChecker::on_switch(const Transition& change, Side& side, Side& peer) 
     if (const std::string has = attributes_text(change.after, *vdi); attributes_[name][has] < image->taken)
       side.site->fail(name + " arrives with outdated attributes:" + has);
   }
+  const cluster::Mirror& before = *mirror_in(change.before);
+  const auto base = cuts_.find(before.transfer.manifest.base);
+  for (const cluster::VdiName& name : before.vdis.members)
+    if (!change.after.find(name.text) && (base == cuts_.end() || std::ranges::count(base->second.members, name) == 0))
+      side.site->fail(name.text + " is deleted although the other cluster never had it");
   const auto cut = std::ranges::find(mirror.cuts, mirror.current, &cluster::MirrorCut::serial);
   if (cut == mirror.cuts.end() || cut->at.wall_s != cuts_.at(mirror.current).wall_s)
     side.site->fail("the target does not know when its cut was taken");
   if (side.received >= peer.demoted) peer.has_unsent_writes = false;
-  check_bytes(*mirror_in(change.before), side);
+  check_bytes(before, side);
   side.fails_back = false;
   context_.count(Count::transfers);
 }
@@ -122,7 +131,7 @@ void MirrorChecker::check_lag(const Transition& change, const Side& side) {
 void MirrorChecker::check_bytes(const cluster::Mirror& before, const Side& side) {
   const cluster::MirrorManifest& manifest = before.transfer.manifest;
   if (manifest.base == 0 && before.current != 0) side.site->fail("a transfer is not incremental");
-  if (side.disturbed || manifest.base == 0) return;
+  if (side.disturbed || side.site->was_damaged || manifest.base == 0) return;
   std::uint64_t changed = 0;
   for (const cluster::MirroredVdi& vdi : manifest.vdis) {
     const bool joined = context_.plan.member_changes && vdi.name == context_.plan.mirrored.back() && !vdi.incremental;

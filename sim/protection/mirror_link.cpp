@@ -106,7 +106,7 @@ void MirrorLink::inspect(Process& process, std::string& body) {
   std::memcpy(&number, &body[client::header_size], sizeof number);
   if (context_.sink)
     source_.world.trace("link", "request " + std::to_string(number) + ", " + std::to_string(body.size()) + " bytes");
-  if (number != client::MirrorWrite::number) return;
+  if (number != client::MirrorCheckedWrite::number) return;
   std::memcpy(&ticket, &body[client::min_body], sizeof ticket);
   checker_.on_write_sent(ticket, body.size());
 

@@ -19,6 +19,7 @@ std::string MirrorOperator::set_up() {
   set.every_s = context_.plan.mirror_every_s;
   set.max_lag_s = context_.plan.max_lag_s();
   set.rate = context_.plan.mirror_rate;
+  set.verify_every_s = context_.plan.verify_every_s;
   if (context_.one_in(2))
     set.group = "vm";
   else
@@ -39,7 +40,8 @@ void MirrorOperator::intervene(Cluster& site) {
   if (site.mirror()->role == cluster::MirrorRole::primary) {
     if (plan.member_changes && context_.one_in(2)) change_members(site);
     if (plan.switch_overs && context_.one_in(3)) return site.order("mirror demote", client::MirrorDemote{mirror_name});
-    if (context_.one_in(3)) site.order("mirror sync", client::MirrorSync{mirror_name, context_.one_in(2)});
+    if (context_.one_in(3))
+      site.order("mirror sync", client::MirrorSync{mirror_name, context_.one_in(2), context_.one_in(4)});
     return;
   }
   const bool force = plan.forced_promotions && context_.one_in(3);
@@ -65,6 +67,13 @@ void MirrorOperator::free_name(Cluster& site) {
   site.order("rename " + vdi, client::VdiRename{vdi, "former" + std::to_string(site.state().applied)});
 }
 
+void MirrorOperator::allow_shrink(Cluster& site) {
+  if (!peer_of(site).mirror()->error.contains("is protected on the target")) return;
+  for (const auto& [name] : site.mirror()->vdis.members)
+    if (site.state().find(name)->is_protected)
+      site.order("unprotect " + name, client::VdiSet{name, {.is_protected = false}});
+}
+
 std::string MirrorOperator::restore_roles() {
   const cluster::Mirror *a = sites_[0]->mirror(), *b = sites_[1]->mirror();
   if (!b) return "the secondary does not appear: " + a->error;
@@ -72,7 +81,10 @@ std::string MirrorOperator::restore_roles() {
     sites_[1]->order("mirror set", remote_of(*sites_[1]));
     return "the secondary takes no remote";
   }
-  for (Cluster* site : sites_) free_name(*site);
+  for (Cluster* site : sites_) {
+    free_name(*site);
+    allow_shrink(*site);
+  }
   if (a->sends() && b->sends()) {
     if (!sites_[0]->has_finding("MIRROR_SPLIT_BRAIN") || !sites_[1]->has_finding("MIRROR_SPLIT_BRAIN"))
       return "a split brain is not reported on both sides";

@@ -22,6 +22,7 @@ class MirrorOperator {
   void intervene(Cluster& site);
   void change_members(Cluster& site);
   void free_name(Cluster& site);
+  void allow_shrink(Cluster& site);
 
   Context& context_;
   Clusters sites_;

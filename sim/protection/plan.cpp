@@ -1,5 +1,7 @@
 #include "sim/protection/plan.hpp"
 
+#include "core/cluster/mirrors.hpp"
+
 namespace sd::sim::protection {
 
 namespace {
@@ -29,6 +31,8 @@ constexpr Switch switches[] = {
     {"backups", &Plan::backups, 25},
     {"switch_overs", &Plan::switch_overs, 50},
     {"forced_promotions", &Plan::forced_promotions, 35},
+    {"clones", &Plan::clones, 30},
+    {"damage", &Plan::damage, 20},
 };
 
 Config draw_cluster(Decisions& decisions) {
@@ -80,6 +84,8 @@ Plan draw_plan(Decisions& decisions) {
   for (Config& config : plan.clusters) config = draw_cluster(decisions);
   for (const Switch& each : switches) plan.*each.flag = below(100) < each.percent;
   for (Config& config : plan.clusters) config.keys = plan.acls;
+  // These would bring a damaged copy into use.
+  if (plan.damage) plan.forced_promotions = plan.rollbacks = plan.member_changes = false;
   plan.chaos = seconds(8 + below(10));
   plan.mirrored = {"vm0", "vm1"};
   if (plan.member_changes) plan.mirrored.emplace_back("vm2");
@@ -92,6 +98,7 @@ Plan draw_plan(Decisions& decisions) {
   plan.trash_keep_s = below(2) == 0 ? 0 : 2 + below(5);
   plan.mirror_every_s = 1 + below(4);
   plan.mirror_rate = below(3) == 0 ? 65'536u << below(3) : 0;
+  plan.verify_every_s = below(2) == 0 ? cluster::default_verify_every_s : 2 + below(10);
   return plan;
 }
 

@@ -31,8 +31,10 @@ struct Plan {
   bool rollbacks = false, deletions = false, resizes = false, conversions = false, flattens = false;
   bool member_changes = false;  // the last of `mirrored` leaves and joins the mirror
   bool schedules = false, backups = false, switch_overs = false, forced_promotions = false;
-  bool acls = false;  // nodes then have keys, which makes every client an admin
-  std::uint32_t trash_keep_s = 0, mirror_every_s = 0;
+  bool clones = false;  // the other mirrored VDIs begin as clones of the first
+  bool damage = false;  // see CopyDamage
+  bool acls = false;    // nodes then have keys, which makes every client an admin
+  std::uint32_t trash_keep_s = 0, mirror_every_s = 0, verify_every_s = 0;
   std::uint64_t mirror_rate = 0;  // bytes per second; 0: no limit
 
   std::uint64_t offset_of(std::uint32_t cell) const {

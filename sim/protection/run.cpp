@@ -6,6 +6,7 @@
 #include "sim/operators/admin.hpp"
 #include "sim/protection/auditor.hpp"
 #include "sim/protection/backup_jobs.hpp"
+#include "sim/protection/copy_damage.hpp"
 #include "sim/protection/mirror_link.hpp"
 #include "sim/protection/mirror_operator.hpp"
 #include "sim/protection/schedule_checker.hpp"
@@ -110,6 +111,7 @@ class TwoClusters {
       for (Writer& writer : each->writers) writer.begin();
     }
     operator_.begin();
+    damage_.begin();
     from_a_.begin();
     from_b_.begin();
     pass(context_.plan.chaos);
@@ -129,6 +131,7 @@ class TwoClusters {
       const std::string roles = operator_.restore_roles();
       return roles.empty() ? checker_.waiting_for(since) : roles;
     });
+    await([this] { return damage_.waiting_for(); });
     await_both([](Datacenter& each) { return each.schedules.waiting_for(); });
     await_both([](Datacenter& each) { return each.trash.waiting_for(); });
     for (Datacenter* each : {&a_, &b_}) each->auditor.read_everything();
@@ -181,6 +184,7 @@ class TwoClusters {
   MirrorChecker checker_{context_, history_, sites_, {&a_.inventory, &b_.inventory}};
   MirrorLink from_a_{context_, sites_, 0, checker_}, from_b_{context_, sites_, 1, checker_};
   MirrorOperator operator_{context_, sites_};
+  CopyDamage damage_{context_, sites_};
 };
 
 }  // namespace

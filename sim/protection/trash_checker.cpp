@@ -89,6 +89,8 @@ void TrashChecker::check_protection(const Transition& change) {
     if (protected_.erase(vdi->known_as) == 0) continue;
     const cluster::Vdi* rolled_back = vdi->is_disk() ? change.after.find(vdi->name) : nullptr;
     if (!rolled_back) return site_.fail(vdi->full_name() + " is deleted although it is protected");
+    if (rolled_back->size < vdi->size && change.after.trash.last_id == change.before.trash.last_id)
+      return site_.fail(vdi->name + " shrinks although it is protected");
     protected_.insert(rolled_back->known_as);
   }
 }

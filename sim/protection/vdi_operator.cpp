@@ -22,8 +22,15 @@ std::string VdiOperator::set_up(bool with_vdis) {
   need(state.trash.keep_s == plan.trash_keep_s, "set the retention", client::TrashRetention{plan.trash_keep_s});
   for (const auto& [group, vdis] : {std::pair("vm", plan.mirrored), std::pair("db", plan.local)}) {
     if (!with_vdis || vdis.empty()) continue;
-    for (const std::string& vdi : vdis)
-      need(state.find(vdi) != nullptr, "create " + vdi, client::VdiCreate{vdi, plan.vdi_size()});
+    for (const std::string& vdi : vdis) {
+      const bool exists = state.find(vdi) != nullptr;
+      if (!plan.clones || vdi == vdis[0] || vdis != plan.mirrored)
+        need(exists, "create " + vdi, client::VdiCreate{vdi, plan.vdi_size()});
+      else if (!state.find(vdis[0] + "@origin"))
+        need(exists, "take the template", client::GroupSnapshot{{vdis[0]}, "origin"});
+      else
+        need(exists, "clone " + vdi, client::GroupClone{{vdis[0]}, "origin", {vdi}});
+    }
     if (missing.empty()) need(state.groups.contains(group), "create a group", client::GroupEdit{0, group, vdis});
   }
   return missing;

@@ -10,6 +10,7 @@
 
 #include "apps/dog/cluster/health.hpp"
 #include "apps/dog/cluster/pools.hpp"
+#include "apps/dog/cluster/service_redundancy.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/node/first_labels.hpp"
 #include "apps/dog/output/table.hpp"
@@ -295,8 +296,9 @@ void alter_copy(const Options& options, Client& client, const FormatArguments& a
                              {"policy", wish.policy == 0 ? json() : json(arguments.policy)}})
                            .dump(2));
   else
-    fmt::print("New VDIs get {} in the default pool. Existing VDIs are unchanged; see `dog vdi alter-copy`.\n",
+    fmt::print("New VDIs get {} in the default pool. Your existing VDIs are unchanged; see `dog vdi alter-copy`.\n",
                to_string(redundancy_of(wish.copies, wish.policy)));
+  raise_service_redundancy(options, client, "default");
 }
 
 void shutdown(const Options& options, Client& client, bool yes) {

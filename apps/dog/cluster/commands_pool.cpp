@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "apps/dog/cluster/pool_report.hpp"
+#include "apps/dog/cluster/service_redundancy.hpp"
 #include "apps/dog/protection/protection.hpp"
 #include "core/api/size_text.hpp"
 #include "core/base/node_labels.hpp"
@@ -84,6 +85,7 @@ void change_pool(const Options& options, Client& client, const PoolArguments& ar
   print_result(options, out,
                fmt::format("Pool '{}' has {}. {}", pool.name, pool_settings_text(pool),
                            moves ? "Data is being moved; see `dog node recovery`." : "No data moves."));
+  if (request.copies + request.policy != 0) raise_service_redundancy(options, client, request.name);
 }
 
 void delete_pool(const Options& options, Client& client, const PoolArguments& arguments) {

@@ -9,6 +9,7 @@
 
 #include "apps/dog/cluster/pools.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/protection/protection.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
 #include "core/base/limits.hpp"
@@ -27,9 +28,9 @@ struct ArchiveArguments {
   std::string directory, save, credentials;
   std::vector<std::string> names;
   int level = 1;
-  std::string prefix, policy, pool;
+  std::string prefix, policy, pool, verify_every;
   unsigned copies = 0;
-  bool force = false, yes = false, check = false;
+  bool force = false, yes = false, check = false, skip_lost = false, without_lock = false;
 };
 
 Archive open_archive(const Options& options, const ArchiveArguments& arguments, Archive::Purpose purpose) {
@@ -41,9 +42,10 @@ Archive open_archive(const Options& options, const ArchiveArguments& arguments, 
   }
   std::signal(SIGPIPE, SIG_IGN);
   const S3Url url = parse_s3_url(arguments.directory);
-  const S3Credentials keys = user_s3_credentials(arguments.credentials);
-  return Archive(open_archive_bucket({url, keys, stop_if_interrupted, context_of(options).warn}, purpose),
-                 arguments.level);
+  const auto keys = [path = arguments.credentials] { return user_s3_credentials(path); };
+  const BucketAccess access{url,  keys(), stop_if_interrupted,   context_of(options).warn, {},
+                            keys, true,   arguments.without_lock};
+  return Archive(open_archive_bucket(access, purpose), arguments.level);
 }
 
 std::string time_text(std::int64_t seconds, const char* form) {
@@ -86,11 +88,13 @@ void save(const Options& options, Client& client, const ArchiveArguments& argume
   const std::string name = arguments.save.empty() ? time_text(std::time(nullptr), "%F-%H%M%S") : arguments.save;
   if (const std::string problem = cluster::name_problem(name); !problem.empty() || name.starts_with('.'))
     throw CommandError(exit_code::usage, fmt::format("invalid save name '{}'", name));
+  std::int64_t verify_every_s = arguments.check ? 0 : Scrutiny::default_period_s;
+  if (!arguments.verify_every.empty()) verify_every_s = duration_argument(arguments.verify_every);
   const auto vdis = all_vdis(client);
   chosen(vdis, arguments.names);  // before a directory is made
   Archive archive = open_archive(options, arguments, Archive::Purpose::saving);
   if (archive.has(name)) throw CommandError(exit_code::exists, fmt::format("the save '{}' already exists", name));
-  const Save made = save_disks(context_of(options), client, archive, name, arguments.names);
+  const Save made = save_disks(context_of(options), client, archive, name, arguments.names, verify_every_s);
   const Sums sums = sums_of(made);
   if (options.json)
     fmt::print("{}\n", as_json(name, made).dump(2));
@@ -192,11 +196,20 @@ void load(const Options& options, Client& client, const ArchiveArguments& argume
                              count == 1 ? "its" : "their", count == 1 ? "it" : "them"),
                  arguments.yes);
   };
-  const LoadWish wish{arguments.names, arguments.prefix, redundancy_wish(arguments.copies, arguments.policy),
-                      arguments.force, confirm,          arguments.pool};
+  LoadWish wish{arguments.names, arguments.prefix, redundancy_wish(arguments.copies, arguments.policy),
+                arguments.force, confirm,          arguments.pool};
+  std::vector<LostRange> lost;
+  if (arguments.skip_lost) wish.lost = &lost;
   const auto made = load_disks(context_of(options), client, archive, save, wish);
+  json out = {{"save", name}, {"loaded", made}};
+  if (arguments.skip_lost) out["lost"] = json::array();
+  for (const LostRange& range : lost) {
+    out["lost"].push_back({{"vdi", arguments.prefix + range.disk}, {"offset", range.offset}, {"length", range.length}});
+    fmt::print(stderr, "warning: the archive has lost {} at byte {} of '{}', which read as zeros\n",
+               client::format_size(range.length), range.offset, client::printable(arguments.prefix + range.disk));
+  }
   if (options.json)
-    fmt::print("{}\n", json({{"save", name}, {"loaded", made}}).dump(2));
+    fmt::print("{}\n", out.dump(2));
   else
     fmt::print("Loaded {} from the save '{}'.\n", counted(made.size(), "VDI", "VDIs"), client::printable(name));
 }
@@ -247,6 +260,10 @@ void add_archive_commands(CLI::App& app, const Options& options, Client& client)
       ->capture_default_str()
       ->check(CLI::Range(1, 19))
       ->type_name("N");
+  sub->add_flag("--check", arguments->check, "Verify all data taken from earlier saves, and store damaged data again");
+  sub->add_option("--verify-every", arguments->verify_every, "Time in which saves verify all such data (default: 30d)")
+      ->excludes("--check")
+      ->type_name("TIME");
   sub->callback([&options, &client, arguments] { save(options, client, *arguments); });
 
   sub = command("list", "List the saves in an archive")->alias("ls");
@@ -270,6 +287,7 @@ void add_archive_commands(CLI::App& app, const Options& options, Client& client)
   sub->add_option("--prefix", arguments->prefix, "Prefix for the names of the loaded VDIs")->type_name("TEXT");
   sub->add_flag("--force", arguments->force, "Replace VDIs of the same name, deleting their snapshots (asks first)");
   sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");
+  sub->add_flag("--skip-lost", arguments->skip_lost, "Load damaged data as zeros, and list them")->excludes("--force");
   add_pool_option(sub, arguments->pool, "Pool to restore into, with its redundancy; default: as saved");
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as saved");
   sub->callback([&options, &client, arguments] { load(options, client, *arguments); });
@@ -277,6 +295,8 @@ void add_archive_commands(CLI::App& app, const Options& options, Client& client)
   sub = command("delete", "Delete saves and the data that no other save uses")->alias("rm");
   sub->footer(examples({{"dog cluster snapshot delete /backup 2025-01-31-020000", "other saves are not affected"}}));
   sub->add_option("saves", arguments->names, "Names of saves")->required()->type_name("SAVE");
+  sub->add_flag("--without-lock", arguments->without_lock,
+                "For a full bucket; a save that starts meanwhile can be damaged");
   sub->callback([&options, arguments] { remove(options, *arguments); });
 }
 

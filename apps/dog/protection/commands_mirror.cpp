@@ -1,7 +1,9 @@
 #include "apps/dog/protection/commands_mirror.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 
@@ -19,14 +21,19 @@ namespace {
 
 using client::MirrorEntry;
 
+// A sentence about these VDIs, with a space in front; nothing if there are none.
+std::string about_vdis(const char* what, const std::vector<std::string>& vdis) {
+  return vdis.empty() ? "" : fmt::format(" {}: {}.", what, fmt::join(vdis, ", "));
+}
+
 // The parsed command line, and a method for each command.
 struct MirrorCommands {
   const Options& options;
   Client& client;
   std::string name = {};
   client::MirrorSet settings = {};
-  std::optional<std::string> every = {}, max_lag = {}, rate = {};
-  bool no_tls = false, no_wait = false, restart = false, force = false;
+  std::optional<std::string> every = {}, max_lag = {}, rate = {}, verify_every = {};
+  bool no_tls = false, no_wait = false, restart = false, force = false, verify = false;
 
   void create();
   void set();
@@ -60,6 +67,7 @@ MirrorEntry MirrorCommands::store() {
   if (every) settings.every_s = duration_argument(*every);
   if (max_lag) settings.max_lag_s = duration_argument(*max_lag);
   if (rate) settings.rate = client::parse_size(*rate) == 0u ? 0 : limit_argument("--rate", *rate);
+  if (verify_every) settings.verify_every_s = duration_argument(*verify_every);
   client.call(settings);
   return read_mirror(client, name);
 }
@@ -78,9 +86,16 @@ void MirrorCommands::create() {
 }
 
 void MirrorCommands::set() {
-  if ((every || max_lag || rate) && read_mirror(client, name).role == "secondary")
+  const MirrorEntry before = read_mirror(client, name);
+  if ((every || max_lag || rate) && before.role == "secondary")
     throw CommandError(exit_code::failed, "set --every, --max-lag and --rate on the primary; the secondary follows it");
-  report(store(), fmt::format("Changed mirror '{}'.", name));
+  const MirrorEntry mirror = store();
+  std::vector<std::string> left = before.vdis;
+  std::erase_if(left, [&](const std::string& vdi) { return std::ranges::count(mirror.vdis, vdi) > 0; });
+  if (!left.empty())
+    fmt::print(stderr, "warning: no longer mirrored: {}. The next transfer moves the other cluster's {} to its trash\n",
+               client::printable(fmt::format("{}", fmt::join(left, ", "))), left.size() == 1 ? "copy" : "copies");
+  report(mirror, fmt::format("Changed mirror '{}'.", name));
 }
 
 void MirrorCommands::pause() {
@@ -105,12 +120,13 @@ void MirrorCommands::remove() {
 
 void MirrorCommands::sync() {
   const std::uint64_t wanted = read_mirror_expecting(options, client, name, false).next_serial;
-  client.call(client::MirrorSync{name, restart});
+  client.call(client::MirrorSync{name, restart, verify});
   if (no_wait) return report(read_mirror(client, name), fmt::format("Requested a transfer of mirror '{}'.", name));
   const MirrorEntry mirror = await_mirror(options, client, name, "Transfers continue once the cause is fixed",
                                           [&](const MirrorEntry& now) { return now.serial >= wanted; });
   report(mirror,
-         fmt::format("The secondary of mirror '{}' has the data of {}.", name, cluster::time_text(mirror.snapshot_s)));
+         fmt::format("The secondary of mirror '{}' has the data of {}.", name, cluster::time_text(mirror.snapshot_s)) +
+             about_vdis("This cluster may have lost blocks, which were not compared, of", mirror.damaged));
 }
 
 void MirrorCommands::expect_unused_vdis(const MirrorEntry& mirror) {
@@ -123,7 +139,7 @@ void MirrorCommands::demote() {
   if (before.role == "secondary")
     return report(before, fmt::format("This cluster is already the secondary of mirror '{}'.", name));
   expect_unused_vdis(before);
-  client.call(client::MirrorDemote{name, false});
+  client.call(client::MirrorDemote{name, false, verify});
   if (no_wait)
     return report(read_mirror(client, name), fmt::format("Demoting mirror '{}'. Its VDIs are read-only.", name));
   const MirrorEntry mirror =
@@ -146,6 +162,9 @@ void MirrorCommands::promote() {
   else if (before.role == "secondary")
     result += fmt::format(" Its data are {} old: writes after {} are missing.", cluster::age_text(mirror.lag_s),
                           cluster::time_text(mirror.snapshot_s));
+  result += about_vdis("The first copy was not complete, so these VDIs are only on the other cluster",
+                       before.role == "secondary" ? before.unsent : std::vector<std::string>());
+  result += about_vdis("It may have lost blocks of", mirror.damaged);
   report(mirror, result,
          mirror.remote.empty() ? "To send changes back: " +
                                      shell_command("dog mirror set", {name}, {"--remote", "REMOTE", "--to", "ADDR"})
@@ -168,7 +187,10 @@ void MirrorCommands::failback() {
   client.call(client::MirrorDemote{name, true});
   report(
       read_mirror(client, name),
-      fmt::format("This cluster is now the secondary of mirror '{}'. `dog trash list` has the discarded state.", name),
+      fmt::format("This cluster is now the secondary of mirror '{}'. `dog trash list` has the discarded state.", name) +
+          about_vdis("The other cluster is not known to have these VDIs; if it does not, they leave the mirror at the "
+                     "next transfer and stay here",
+                     before.unsent),
       next);
 }
 
@@ -199,6 +221,8 @@ void add_mirror_settings(CLI::App& command, MirrorCommands& to) {
   text("--every", to.every, "Interval between snapshots (default: 5m)")->type_name("TIME");
   text("--max-lag", to.max_lag, "Warn above this lag (default, or 0: three intervals, at least 1m)")->type_name("TIME");
   text("--rate", to.rate, "Limit in bytes per second, such as 50M (default, or 0: none)")->type_name("SIZE");
+  text("--verify-every", to.verify_every, "Time in which transfers compare all data with the secondary (default: 30d)")
+      ->type_name("TIME");
 }
 
 }  // namespace
@@ -233,12 +257,14 @@ void add_mirror_commands(CLI::App& app, const Options& options, Client& client) 
                 {"dog mirror sync shop", "waits until the secondary has them"});
   sub->add_flag("--no-wait", state->no_wait, "Return at once");
   sub->add_flag("--restart", state->restart, "Abort the transfer in progress");
+  sub->add_flag("--verify", state->verify, "Also compare all data, and send what differs");
   command("pause", "Stop transfers", &Commands::pause, {"dog mirror pause shop", "the secondary keeps its snapshot"});
   command("resume", "Resume transfers", &Commands::resume,
           {"dog mirror resume shop", "sends the changes since the pause"});
   sub = command("demote", "Make the VDIs read-only and send their last changes", &Commands::demote,
                 {"dog mirror demote shop", "then, on the other cluster: dog mirror promote shop"});
   sub->add_flag("--no-wait", state->no_wait, "Return once the VDIs are read-only");
+  sub->add_flag("--verify", state->verify, "Compare all data, not only the first 4 GB");
   sub->add_flag("--force", state->force, "Proceed even if a VDI is in use; its clients get I/O errors");
   command("promote", "Make this cluster the primary", &Commands::promote,
           {"dog mirror promote shop --force", "after the primary was lost"})

@@ -21,7 +21,7 @@ using cluster::tier_names;
 
 struct ScheduleArguments {
   client::ScheduleSet settings;
-  std::string every, offset;
+  std::string every, offset, verify_every;
   cluster::ByTier<std::optional<std::uint32_t>> keep;
   bool no_wait = false;
 };
@@ -47,6 +47,7 @@ std::string retention_text(const client::ScheduleSet& settings) {
 
 Table::Cell schedule_state(const ScheduleEntry& entry) {
   if (!entry.error.empty()) return {"failing", Tone::bad};
+  if (entry.damaged > 0) return {"damaged", Tone::warning};
   if (entry.next_s == 0) return {"paused", Tone::faint};
   if (entry.missed > 0) return {"missed", Tone::warning};
   return entry.obstacle.empty() ? Table::Cell{"ok", Tone::good} : Table::Cell{"waiting", Tone::warning};
@@ -70,6 +71,7 @@ json schedule_json(const ScheduleEntry& entry) {
           {"next", time_json(entry.next_s)},
           {"last_success", time_json(entry.last_success_s)},
           {"kept", entry.kept},
+          {"damaged", entry.damaged},
           {"missed", entry.missed},
           {"missed_total", entry.missed_in_all},
           {"waiting_for", or_null(entry.obstacle)},
@@ -140,6 +142,7 @@ void store_schedule(const Options& options, Client& client, const ScheduleArgume
                     client::ScheduleSet settings) {
   if (!arguments.every.empty()) settings.every_s = duration_argument(arguments.every);
   if (!arguments.offset.empty()) settings.offset_s = duration_argument(arguments.offset);
+  if (!arguments.verify_every.empty()) settings.verify_every_s = duration_argument(arguments.verify_every);
   if (!arguments.settings.credentials.empty()) settings.credentials = arguments.settings.credentials;
   settings.keep.resize(std::max(settings.keep.size(), tier_names.size()));
   for (std::size_t i = 0; i < tier_names.size(); ++i) settings.keep[i] = arguments.keep[i].value_or(settings.keep[i]);
@@ -205,6 +208,10 @@ void add_policy_options(CLI::App& command, const std::shared_ptr<ScheduleArgumen
       .add_option("--credentials", arguments->settings.credentials,
                   "File with the S3 credentials, in each node's --remote-keys directory; default: s3")
       ->type_name("FILE");
+  command
+      .add_option("--verify-every", arguments->verify_every,
+                  "Time in which backups read and verify the whole archive (default: 30d)")
+      ->type_name("TIME");
 }
 
 }  // namespace

@@ -82,6 +82,9 @@ json mirror_json(const MirrorEntry& mirror) {
           {"transfers", mirror.transfers},
           {"changed_bytes", mirror.changed_bytes},
           {"sent_bytes", mirror.sent_bytes},
+          {"verify_every_seconds", mirror.verify_every_s},
+          {"verified_time", time_json(mirror.verified_s)},
+          {"damaged_vdis", mirror.damaged},
           {"error", or_null(mirror.error)}};
 }
 
@@ -121,6 +124,7 @@ void show_mirror(const Options& options, Client& client, const std::string& name
   line("Role", mirror.role + (mirror.role == "primary" ? "" : " (read-only)"));
   line("State", state.text, state.tone);
   line("Problem", mirror_problem(mirror), state.tone);
+  line("Damaged here", fmt::format("{}", fmt::join(mirror.damaged, ", ")), Tone::warning);
   line("Group", mirror.group);
   line("VDIs", fmt::format("{}", fmt::join(mirror.vdis, ", ")));
   if (!mirror.remote.empty()) line("Remote", fmt::format("{} at {}", mirror.remote, fmt::join(mirror.addresses, ", ")));
@@ -130,6 +134,10 @@ void show_mirror(const Options& options, Client& client, const std::string& name
        mirror.serial == 0 ? "none is complete yet" : mirror.tag + ", taken " + cluster::time_text(mirror.snapshot_s));
   line("Lag", fmt::format("{} (limit {})", cluster::age_text(mirror.lag_s), cluster::duration_text(mirror.max_lag_s)),
        mirror.lagging ? Tone::warning : Tone::plain);
+  if (mirror.verify_every_s != 0 && mirror.role != "secondary")
+    line("Verified",
+         fmt::format("{} (every {})", mirror.verified_s == 0 ? "not yet" : cluster::time_text(mirror.verified_s),
+                     cluster::duration_text(mirror.verify_every_s)));
   if (mirror.transfers > 0)
     line("Last transfer", fmt::format("{} changed, {} sent", client::format_size(mirror.changed_bytes),
                                       client::format_size(mirror.sent_bytes)));

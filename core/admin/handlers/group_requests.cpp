@@ -76,8 +76,9 @@ void GroupRequests::roll_back(const GroupRollback& request, Waiting::Answer answ
     return;
   }
   const cluster::Vdi& vdi = *cluster::find_target(state, vdis->front());
-  if (call_.refuses(cluster::change_objection(state, vdi, cluster::Change::roll_back))) return;
-  if (call_.refuses(growth_objection(state, vdi, find_target(state, snapshots->front())->size))) return;
+  const cluster::Vdi& snapshot = *find_target(state, snapshots->front());
+  if (call_.refuses(rollback_objection(state, vdi, snapshot, false))) return;
+  if (call_.refuses(growth_objection(state, vdi, snapshot.size))) return;
   propose_destructive(call_, vdi, request.force, cluster::RollbackVdi{vdis->front(), snapshots->front()},
                       std::move(waiting));
 }

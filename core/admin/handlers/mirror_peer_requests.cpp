@@ -4,8 +4,11 @@
 #include <memory>
 #include <utility>
 
+#include "core/admin/change_walk.hpp"
 #include "core/admin/handlers/mirror_requests.hpp"
 #include "core/api/mirror_wire.hpp"
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/lineage.hpp"
 #include "core/cluster/mirror_cuts.hpp"
 #include "core/cluster/sources.hpp"
 
@@ -17,6 +20,10 @@ std::string mirror_key_of(const Call& call) { return call.who.role == access::Ro
 
 void reply_with_view(Call& call, const cluster::Mirror& mirror) {
   call.done(Data{pack(view_of(call.backend.state(), mirror))});
+}
+
+void reply_with_target(Call& call, const cluster::Mirror& mirror) {
+  call.done(Data{pack(MirrorTarget{mirror.checking, mirror.transfer.seeded_until})});
 }
 
 bool has_utf8_attributes(const cluster::MirroredVdi& vdi) {
@@ -76,6 +83,26 @@ void write_next_extent(Call& call, const std::shared_ptr<StagedWrites>& writes) 
   call.io(std::move(io), std::move(staged->waiting));
 }
 
+struct StagedReads {
+  std::uint64_t ticket = 0, object = 0;
+  std::vector<MirrorExtent> extents;
+  std::size_t next = 0;
+  std::string bytes = {};
+};
+
+void read_next_extent(Call& call, const std::shared_ptr<StagedReads>& reads) {
+  if (reads->next == reads->extents.size()) return call.done(Data{mirror_digest(reads->bytes)});
+  auto staged = staged_object(call, reads->ticket, reads->object, "verify");
+  if (!staged) return;
+  staged->waiting.then = [reads](Call& next, const Payload& data) {
+    for (const Slice& slice : data) reads->bytes.append(slice.text());
+    read_next_extent(next, reads);
+  };
+  const MirrorExtent& extent = reads->extents[reads->next++];
+  call.io({IoRequest::Kind::read, staged->vid, staged->offset + extent.offset, extent.length, false, {}},
+          std::move(staged->waiting));
+}
+
 }  // namespace
 
 void MirrorRequests::on(const MirrorHello& request) {
@@ -128,18 +155,81 @@ void MirrorRequests::on(const MirrorWrite& request) {
   write_next_extent(call_, writes);
 }
 
+void MirrorRequests::on(const MirrorCheckedWrite& request) {
+  const Slice data = joined(request.data, call_.pool());
+  if (mirror_checksum(request.object, request.extents, data.text()) != request.checksum &&
+      !SD_BUG(mirror_skips_checksum))
+    return call_.fail(SdError::invalid_parms, "a write was damaged on the way to the target");
+  on(MirrorWrite{request.ticket, request.object, request.extents, {data}});
+}
+
+void MirrorRequests::on(const MirrorErase& request) {
+  if (!staged_object(call_, request.ticket, request.object, "trim")) return;
+  if (call_.refuses(cluster::level_objection(state(), repairs_level))) return;
+  const std::string name = mirror_with_ticket(call_, request.ticket)->name;
+  const auto trim = [request](Call& call, const cluster::Mirror&) {
+    if (auto staged = staged_object(call, request.ticket, request.object, "trim"))
+      call.io({IoRequest::Kind::zero, staged->vid, staged->offset, staged->length, false, {}},
+              std::move(staged->waiting));
+  };
+  reply_after(cluster::EraseInTransfer{{name}, request.ticket}, "repair", name, trim);
+}
+
+void MirrorRequests::on(const MirrorRepairs& request) {
+  const cluster::Mirror* mirror = mirror_with_ticket(call_, request.ticket);
+  if (!mirror) return;
+  if (state().level < repairs_level) return call_.fail(SdError::no_support, "repairs need format level 5");
+  const cluster::BeginRepairs begin{{mirror->name}, request.ticket};
+  const bool takes = mirror->is_damaged() && mirror->transfer.progress.objects == 0;
+  reply_after(takes ? std::optional(begin) : std::nullopt, "repair", mirror->name, reply_with_target);
+}
+
+void MirrorRequests::on(const MirrorSeed& request) {
+  const cluster::Mirror* mirror = mirror_with_ticket(call_, request.ticket);
+  if (!mirror || call_.refuses(cluster::level_objection(state(), repairs_level))) return;
+  if (request.like.size() > limits::max_vdi_name) return malformed();
+  reply_after(cluster::SeedTransfer{{mirror->name}, request.ticket, request.object, {request.like}}, "share data in",
+              mirror->name, reply_with_target);
+}
+
+void MirrorRequests::on(const MirrorBlockDigests& request) {
+  auto staged = staged_object(call_, request.ticket, request.object, "verify");
+  if (!staged) return;
+  staged->waiting.then = [](Call& call, const Payload& data) {
+    const Slice bytes = joined(data, call.pool());
+    std::string digests;
+    for (std::size_t at = 0; at < bytes.size(); at += limits::block_size)
+      digests += mirror_digest(bytes.text().substr(at, limits::block_size));
+    call.done(Data{std::move(digests)});
+  };
+  call_.io({IoRequest::Kind::read, staged->vid, staged->offset, staged->length, false, {}}, std::move(staged->waiting));
+}
+
+void MirrorRequests::on(const MirrorStored& request) {
+  const auto staged = staged_object(call_, request.ticket, request.object, "list");
+  if (!staged) return;
+  const cluster::Vdi& vdi = *state().find(staged->vid);
+  const std::uint64_t first = staged->offset / limits::object_size;
+  if (request.count == 0 || request.count > vdi.objects() - first) return malformed();
+  reply_with_changes(call_, vdi, nullptr, first, first + request.count);
+}
+
 void MirrorRequests::on(const MirrorFlush& request) {
   if (auto staged = staged_object(call_, request.ticket, request.object, "flush"))
     call_.io({IoRequest::Kind::flush, staged->vid, 0, 0, false, {}}, std::move(staged->waiting));
 }
 
 void MirrorRequests::on(const MirrorDigest& request) {
-  auto staged = staged_object(call_, request.ticket, request.object, "verify");
+  on(MirrorDigestBlocks{request.ticket, request.object, {pack_blocks(~Blocks{})}});
+}
+
+void MirrorRequests::on(const MirrorDigestBlocks& request) {
+  const auto staged = staged_object(call_, request.ticket, request.object, "verify");
   if (!staged) return;
-  staged->waiting.then = [](Call& call, const Payload& data) {
-    call.done(Data{mirror_digest(joined(data, call.pool()).text())});
-  };
-  call_.io({IoRequest::Kind::read, staged->vid, staged->offset, staged->length, false, {}}, std::move(staged->waiting));
+  if (request.blocks.value.size() > packed_blocks_size) return malformed();
+  read_next_extent(
+      call_, std::make_shared<StagedReads>(StagedReads{
+                 request.ticket, request.object, extents_of(unpack_blocks(request.blocks.value), staged->length)}));
 }
 
 void MirrorRequests::on(const MirrorAdvance& request) {

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "core/admin/change_walk.hpp"
 #include "core/api/mirror_wire.hpp"
 #include "core/cluster/mirror_cuts.hpp"
 #include "core/health/mirror_findings.hpp"
@@ -19,7 +20,7 @@ const cluster::MirrorCut* sendable_cut(const cluster::State& state, const cluste
   for (const auto& [name] : mirror.vdis.members)
     if (const cluster::Vdi* snapshot = snapshot_in_cut(state, name, cut->serial); snapshot && !snapshot->sealed)
       return nullptr;
-  return cut;
+  return waits_for_seed(state, mirror, cut->serial) ? nullptr : cut;
 }
 
 cluster::MirroredVdi describe_for_mirror(const cluster::State& state, const cluster::Vdi& snapshot, bool incremental) {
@@ -36,6 +37,19 @@ cluster::MirroredVdi describe_for_mirror(const cluster::State& state, const clus
   return vdi;
 }
 
+void plan_verification(const cluster::Mirror& mirror, const cluster::MirrorCut& cut, MirrorPlan& plan) {
+  constexpr std::uint64_t verified_by_final_cut = 1024;  // objects; the guest is stopped meanwhile
+  const std::uint64_t objects = plan.manifest.objects();
+  plan.damage = mirror.checking;
+  if (plan.manifest.is_final && !cut.verifies.is_whole()) {
+    plan.verify_to = objects;
+    plan.max_verified = verified_by_final_cut;
+  } else if (cut.verifies.of != 0) {
+    plan.verify_from = objects * cut.verifies.from / cut.verifies.of;
+    plan.verify_to = objects * cut.verifies.to / cut.verifies.of;
+  }
+}
+
 void reply_with_plan(Call& call, const cluster::Mirror& mirror) {
   const cluster::State& state = call.backend.state();
   MirrorPlan plan;
@@ -49,7 +63,9 @@ void reply_with_plan(Call& call, const cluster::Mirror& mirror) {
       if (!snapshot) continue;  // it joined after the cut
       plan.manifest.vdis.push_back(describe_for_mirror(state, *snapshot, base != nullptr));
       plan.sources.push_back({snapshot->known_as, base ? base->known_as : 0, base ? base->size : 0});
+      if (!base) plan.sources.back().like = {similar_vdi(state, mirror, name, cut->serial)};
     }
+    plan_verification(mirror, *cut, plan);
   }
   call.done(Data{pack(plan)});
 }
@@ -82,11 +98,14 @@ void MirrorRequests::on(const MirrorSet& request) {
   set.paused = request.paused.value_or(before.paused);
   set.forget_peer = request.forget_peer;
   set.recheck_peer = request.recheck_peer;
+  if (request.verify_every_s == 0u)
+    return call_.fail(SdError::invalid_parms, "the period of the verification must be at least 1s");
+  set.verify_every_s = request.verify_every_s.value_or(0);
   call_.propose_checked(std::move(set), (request.create ? "create mirror " : "change mirror ") + quoted(request.name));
 }
 
 void MirrorRequests::on(const MirrorSync& request) {
-  call_.propose_checked(cluster::ControlMirror{{request.name}, MirrorAction::sync, request.restart},
+  call_.propose_checked(cluster::ControlMirror{{request.name}, MirrorAction::sync, request.restart, request.verify},
                         "sync mirror " + quoted(request.name));
 }
 
@@ -100,7 +119,7 @@ void MirrorRequests::on(const MirrorPromote& request) {
 }
 
 void MirrorRequests::on(const MirrorDemote& request) {
-  call_.propose_checked(cluster::ControlMirror{{request.name}, MirrorAction::demote, request.discard},
+  call_.propose_checked(cluster::ControlMirror{{request.name}, MirrorAction::demote, request.discard, request.verify},
                         "demote mirror " + quoted(request.name) + (request.discard ? " and discard its changes" : ""));
 }
 
@@ -136,6 +155,17 @@ void MirrorRequests::on(const MirrorReport& request) {
   if (!report) return malformed();
   if (!call_.usable() || call_.refuses(objection(state(), *report))) return;
   reply_after(has_effect(state(), *report) ? report : std::nullopt, "update", report->name.text, reply_with_plan);
+}
+
+void MirrorRequests::on(const MirrorChanges& request) {
+  const cluster::Vdi* vdi = call_.live(request.name);
+  if (!vdi) return;
+  const cluster::Vdi* base = request.base.empty() ? nullptr : call_.live(request.base);
+  if (!base && !request.base.empty()) return;
+  if (!vdi->is_snapshot() || (base && !base->is_snapshot()) || request.first >= request.end ||
+      request.end > vdi->objects())
+    return malformed();
+  reply_with_changes(call_, *vdi, base, request.first, request.end);
 }
 
 }  // namespace sd::client

@@ -15,6 +15,7 @@ class MirrorRequests {
   void on(const MirrorList& request);
   void on(const MirrorJobs&);
   void on(const MirrorReport& request);
+  void on(const MirrorChanges& request);
 
   // --- mirror_peer_requests.cpp
   void on(const MirrorHello& request);
@@ -23,6 +24,13 @@ class MirrorRequests {
   void on(const MirrorFlush& request);
   void on(const MirrorDigest& request);
   void on(const MirrorAdvance& request);
+  void on(const MirrorRepairs& request);
+  void on(const MirrorStored& request);
+  void on(const MirrorCheckedWrite& request);
+  void on(const MirrorDigestBlocks& request);
+  void on(const MirrorErase& request);
+  void on(const MirrorSeed& request);
+  void on(const MirrorBlockDigests& request);
 
  private:
   using Reply = std::function<void(Call&, const cluster::Mirror&)>;

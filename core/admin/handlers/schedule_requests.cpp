@@ -18,14 +18,18 @@ void add_backup_jobs(const cluster::State& state, const cluster::Schedule& sched
                     schedule.policy.credentials});
     if (removal) continue;
     for (const cluster::DiskId& id : run->snapshots) jobs.back().vdis.push_back(cluster::find_target(state, id)->name);
+    jobs.back().verify_every_s = schedule.policy.verify_every_s;
+    for (const cluster::ScheduleRun& other : schedule.runs)
+      if (other.stage == Stage::saved && state.level >= repairs_level)
+        jobs.back().saved.push_back({other.id, other.at.wall_s, other.tag, other.damage.text});
   }
 }
 
 }  // namespace
 
 void ScheduleRequests::on(ScheduleSet& request) {
-  cluster::SchedulePolicy policy{request.vdi,         request.group,       {},
-                                 request.destination, request.credentials, request.paused};
+  cluster::SchedulePolicy policy{request.vdi,    request.group,         {}, request.destination, request.credentials,
+                                 request.paused, request.verify_every_s};
   if (request.keep.size() > policy.keep.size()) return call_.unsupported("this retention");
   std::ranges::copy(request.keep, policy.keep.begin());
   call_.propose_checked(
@@ -65,8 +69,13 @@ void ScheduleRequests::on(NextBackupJobs& request) {
 void ScheduleRequests::on(ReportBackup& request) {
   std::string error = request.error.substr(0, cluster::max_schedule_text);
   while (!bincode::valid_utf8(error)) error.pop_back();
-  call_.propose_checked(cluster::FinishBackup{{request.schedule}, request.run, request.removal, std::move(error)},
-                        "record a backup job of schedule " + quoted(request.schedule));
+  cluster::FinishBackup finish{{request.schedule}, request.run, request.removal, std::move(error)};
+  for (const SavedRun& verdict : request.verdicts) {
+    if (verdict.damage.size() > limits::max_vdi_name || finish.verdicts.size() == finish.max_verdicts)
+      return call_.unsupported("so long a report");
+    finish.verdicts.push_back({verdict.run, {verdict.damage}});
+  }
+  call_.propose_checked(std::move(finish), "record a backup job of schedule " + quoted(request.schedule));
 }
 
 }  // namespace sd::client

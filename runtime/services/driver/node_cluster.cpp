@@ -1,5 +1,7 @@
 #include "runtime/services/driver/node_cluster.hpp"
 
+#include "core/api/internal_vdis.hpp"
+#include "core/base/redundancy.hpp"
 #include "core/cluster/pools.hpp"
 
 namespace sd::services {
@@ -100,6 +102,14 @@ Cluster::Result<void> NodeCluster::create_vdi(Fiber& fiber, const std::string& n
   if (!model) return std::unexpected(model.error());
   const auto details = details_of(fiber, like);
   if (!details) return std::unexpected(details.error());
+  const auto pools = ask<client::PoolReport>(
+      fiber, [](ClusterClient& node) { return node.report<client::PoolReport>(client::PoolList{}, reconnect); });
+  if (!pools) return std::unexpected(pools.error());
+  // The model may date from a time when the pool had less redundancy.
+  const auto pool = std::ranges::find(pools->pools, details->pool, &client::PoolEntry::name);
+  if (client::follows_pool(name) && pool != pools->pools.end() &&
+      redundancy_of(pool->copies, pool->policy).parity > redundancy_of(model->copies, model->policy).parity)
+    return create_vdi_in(fiber, name, size, {details->pool});
   return create_vdi_in(fiber, name, size, {details->pool, model->copies, model->policy});
 }
 
