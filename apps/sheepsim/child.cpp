@@ -17,6 +17,7 @@
 #include <sstream>
 
 #include "core/base/sim_bug.hpp"
+#include "memory_archive.hpp"
 #include "sim/protection/run.hpp"
 
 namespace sd::sim {
@@ -149,7 +150,7 @@ bool plant([[maybe_unused]] SimBug bug) {
 }
 
 Report run_here(std::uint64_t seed, const BatchOptions& options, TraceSink* sink, bool remember_hashes) {
-  return options.protection ? protection::run_seed(seed, sink, remember_hashes)
+  return options.protection ? protection::run_seed(seed, make_memory_archive, sink, remember_hashes)
                             : run_seed(seed, options.overrides, sink, remember_hashes);
 }
 

@@ -96,6 +96,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::mirror_ignores_damage, SimBug::mirror_never_verifies, SimBug::mirror_hands_over_damage,
     SimBug::mirror_resumes_after_erase, SimBug::mirror_skips_checksum, SimBug::mirror_trashes_unsent,
     SimBug::mirror_forgets_seed, SimBug::changes_ignore_shrink, SimBug::changes_newest_first,
+    SimBug::refill_past_snapshot, SimBug::refill_with_base, SimBug::volume_outlives_entry,
     SimBug::stale_holder_replies, SimBug::holder_skips_lease_wait, SimBug::extent_reused_under_reader,
     SimBug::extent_reused_before_trim_is_durable, SimBug::row_commits_before_data,
     SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,
@@ -157,7 +158,8 @@ constexpr SimBug of_protection[] = {
     SimBug::schedule_hides_missed_run, SimBug::trash_by_wall_clock, SimBug::trash_drops_attributes,
     SimBug::trash_ignores_protection, SimBug::backup_counts_unsaved, SimBug::mirror_target_writable,
     SimBug::mirror_commits_early, SimBug::mirror_skips_digest, SimBug::mirror_unflushed_progress,
-    SimBug::mirror_loses_last_writes, SimBug::mirror_merges_primaries, SimBug::mirror_sends_everything};
+    SimBug::mirror_loses_last_writes, SimBug::mirror_merges_primaries, SimBug::mirror_sends_everything,
+    SimBug::mirror_never_refills, SimBug::backup_trusts_listing, SimBug::backup_waits_for_ever};
 // clang-format on
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.

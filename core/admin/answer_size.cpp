@@ -15,6 +15,7 @@ std::size_t answer_size(const SdRequest& request, const cluster::State& state) {
   if (const auto* sources = request.get_if<VdiSources>())
     return std::min(sources->count, max_mapped_objects) * sizeof(Vid);
   if (request.is<MirrorDigest, MirrorDigestBlocks, MirrorBlockDigests>()) return limits::object_size;  // what it reads
+  if (request.is<MirrorRead>()) return limits::piece_size;
   if (request.is<ReadVdis>()) return (std::size_t{max_vid} + 1) / 8;
   if (const auto* list = request.get_if<VdiList>(); list && list->name.empty()) {
     const std::size_t rest_of_entry = list->with_status ? 256 : 128;  // numbers, addresses and pools

@@ -26,14 +26,15 @@ struct IoRequest {
     adopt,
     blocks,
     layers,
-    pages
+    pages,
+    refill
   } kind = Kind::read;
   Vid vid = 0;
   std::uint64_t offset = 0;  // the range lies inside the VDI; may cross objects
-  // Not 0, except for flush; at most max_io for reads and writes. Of a check and the later kinds: objects.
+  // Not 0, except for flush; at most max_io for reads and writes. From check to pages: objects.
   std::uint32_t length = 0;
   bool fua = false;
-  Payload data;          // of a write: `length` bytes
+  Payload data;          // of a write: `length` bytes; of a refill: a Substitute
   bool of_heir = false;  // the entry may be a deleted snapshot
 };
 

@@ -8,7 +8,6 @@
 #include <map>
 #include <memory>
 
-#include "core/api/mirror_wire.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/lineage.hpp"
 
@@ -37,6 +36,8 @@ class ChangeWalk {
   // Without data if the entry is gone. False: the reply is invalid.
   bool on_reply(const Payload& data);
   const ChangePage& page() const { return page_; }
+
+  OnChanges then;
 
  private:
   enum class Phase : std::uint8_t { pages, layers, blocks };
@@ -207,14 +208,18 @@ void continue_walk(Call& call, const std::shared_ptr<ChangeWalk>& walk) {
     };
     return call.io(std::move(request), std::move(waiting));
   }
-  call.done(Data{pack(walk->page())});
+  walk->then(call, walk->page());
 }
 
 }  // namespace
 
-void reply_with_changes(Call& call, const cluster::Vdi& vdi, const cluster::Vdi* base, std::uint64_t first,
-                        std::uint64_t end) {
-  continue_walk(call, std::make_shared<ChangeWalk>(call.backend.state(), vdi, base, first, end));
+void find_changes(Call& call, const cluster::Vdi& vdi, const cluster::Vdi* base, std::uint64_t first, std::uint64_t end,
+                  OnChanges then) {
+  const auto walk = std::make_shared<ChangeWalk>(call.backend.state(), vdi, base, first, end);
+  walk->then = std::move(then);
+  continue_walk(call, walk);
 }
+
+void reply_with_page(Call& call, const ChangePage& page) { call.done(Data{pack(page)}); }
 
 }  // namespace sd::client

@@ -98,7 +98,8 @@ class FakeBackend final : public Backend {
     switch (request.kind) {
       case IoRequest::Kind::blocks:
       case IoRequest::Kind::layers:
-      case IoRequest::Kind::pages: break;
+      case IoRequest::Kind::pages:
+      case IoRequest::Kind::refill: break;
       case IoRequest::Kind::check: data.push_back(pool_.copy_of(check_answer)); break;
       case IoRequest::Kind::map: {
         Slice bits = pool_.zeros((request.length + 7) / 8);

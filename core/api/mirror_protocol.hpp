@@ -150,6 +150,17 @@ struct MirrorChanges {
   static void fields(auto& s, auto&& f) { f(s.name, s.base, s.first, s.end); }
 };
 
+// The contents of a snapshot in the piece at `offset`. Its VDI takes those blocks that it has lost and has not changed
+// since. From repairs_level on.
+struct MirrorRefill {
+  static constexpr std::uint32_t number = 1413;
+  std::string snapshot;
+  std::uint64_t offset = 0;
+  std::uint32_t blocks = 0;  // a bit for each that is valid
+  Payload data = {};         // limits::piece_size bytes
+  static void fields(auto& s, auto&& f) { f(s.snapshot, s.offset, s.blocks); }
+};
+
 // --- From an agent to the other cluster
 
 struct MirrorHello {  // -> Data(cluster::MirrorView)
@@ -248,6 +259,14 @@ struct MirrorBlockDigests {  // -> Data(the mirror_digest of each block of the o
   static constexpr bool from_peer = true;
   std::uint64_t ticket = 0, object = 0;
   static void fields(auto& s, auto&& f) { f(s.ticket, s.object); }
+};
+
+struct MirrorRead {  // -> Data(the bytes, then their mirror_digest)
+  static constexpr std::uint32_t number = 1433;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;
+  std::uint32_t offset = 0, length = 0;  // at most limits::piece_size
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object, s.offset, s.length); }
 };
 
 // Trims a whole object. Until the next MirrorAdvance the transfer cannot be resumed: see cluster::EraseInTransfer.

@@ -275,8 +275,9 @@ struct ReportBackup {
   bool removal = false;
   std::string error = {};
   std::vector<SavedRun> verdicts = {};  // only `run` and `damage` count
+  bool unreadable = false;              // see cluster::FinishBackup
   static void fields(auto& s, auto&& f) { f(s.schedule, s.run, s.removal, s.error); }
-  static void tagged_fields(auto& s, auto& f) { f.at(5)(s.verdicts); }
+  static void tagged_fields(auto& s, auto& f) { f.at(5)(s.verdicts, s.unreadable); }
 };
 
 }  // namespace sd::client

@@ -37,7 +37,7 @@ std::optional<client::ReportBackup> JobQueue::on_finished(const client::BackupJo
   entry.due = now + std::min(first_delay << std::min(entry.attempts, 16u), max_delay);
   ++entry.attempts;
   if (outcome.busy && entry.attempts <= unreported_busy_attempts) return std::nullopt;
-  return client::ReportBackup{job.schedule, job.run, job.removal, outcome.error, outcome.verdicts};
+  return client::ReportBackup{job.schedule, job.run, job.removal, outcome.error, outcome.verdicts, outcome.unreadable};
 }
 
 }  // namespace sd::backup

@@ -23,6 +23,7 @@ struct JobOutcome {
   std::string error{};  // empty: it succeeded
   bool busy = false;    // the error is that another writer has the archive
   std::vector<client::SavedRun> verdicts{};
+  bool unreadable = false;  // see cluster::FinishBackup
 };
 
 class JobQueue {

@@ -96,6 +96,7 @@
   X(log_before_entry, "a new cluster log file counts before its directory entry is durable")                          \
   X(tell_unwritten, "a member tells an owner of a write that is not in its journal yet")                              \
   X(number_is_disk, "a request for a deleted disk is carried out on the next one of its number")                      \
+  X(volume_outlives_entry, "an owner that catches up keeps the index of a former entry with that number")             \
   X(purge_once, "a deleted disk's objects are looked for once, while writes of it are still under way")               \
   X(stale_exports, "a node says which disks there are as it last heard, and not as it is")                            \
   X(adopt_unwritten, "a decision is not written down although a member that is not made equal lacks it")              \
@@ -243,6 +244,8 @@
   X(trash_drops_attributes, "a VDI loses its attributes in the trash")                                                \
   X(trash_ignores_protection, "a protected VDI can be deleted")                                                       \
   X(backup_counts_unsaved, "retention counts a backup that is not yet saved")                                         \
+  X(backup_waits_for_ever, "an unreadable snapshot blocks all later backups")                                         \
+  X(backup_trusts_listing, "a backup takes over files that the archive has lost")                                     \
   X(mirror_target_writable, "a read-only VDI accepts writes")                                                         \
   X(mirror_commits_early, "the target switches to a snapshot that it has not received in full")                       \
   X(mirror_skips_digest, "transferred data are not verified")                                                         \
@@ -256,6 +259,9 @@
   X(mirror_skips_checksum, "the target applies a write that was damaged on the way")                                  \
   X(mirror_trashes_unsent, "a failback trashes a VDI that the peer never had")                                        \
   X(mirror_forgets_seed, "a resumed transfer takes a seeded staging VDI for an empty one")                            \
+  X(mirror_never_refills, "a primary's lost blocks stay lost")                                                        \
+  X(refill_with_base, "a lost block that was never sent gets the secondary's older data")                             \
+  X(refill_past_snapshot, "a lost block of a later snapshot gets the cut's data")                                     \
   X(changes_ignore_shrink, "the search for changes misses what a shrink has cut off")                                 \
   X(changes_newest_first, "the search for changes misses blocks that move to a child")                                \
   X(mirror_sends_everything, "unchanged blocks are sent")                                                             \

@@ -19,8 +19,13 @@ bool may_read_from(const State& state, const std::string& name, Vid entry) {
 MirrorDamage new_damage(const State& state, const Mirror& mirror, Oid oid) {
   MirrorDamage found;
   if (state.level < repairs_level || SD_BUG(mirror_ignores_damage)) return found;
+  // A final transfer that is confirmed has replaced these objects. Readers of the old copy must not stop it.
+  const MirrorTransfer& transfer = mirror.transfer;
+  const Vdi* entry = state.find(oid.vid());
+  const bool is_replaced = transfer.manifest.is_final && transfer.repairs && entry && entry->frozen != 0;
   const auto note = [&](const std::string& vdi, const std::string& reader) {
     const MirrorDamage::Object object{{vdi}, oid.is_data() ? oid.index() : MirrorDamage::index};
+    if (is_replaced && std::ranges::count(mirror.checking.objects, object) > 0) return;
     if (!mirror.damage.covers(object) && may_read_from(state, reader, oid.vid())) found.add(object);
   };
   for (const auto& [name] : mirror.vdis.members)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "core/base/sim_bug.hpp"
 #include "core/cluster/perform.hpp"
 #include "core/cluster/time_text.hpp"
 #include "core/cluster/vdi_name.hpp"
@@ -108,7 +109,13 @@ Result perform(State& state, std::uint64_t index, const FinishBackup& finish) {
   const auto run = std::ranges::find(schedule.runs, finish.run, &ScheduleRun::id);
   if (run == schedule.runs.end() || run->stage != (finish.removal ? expired : pending)) return {};
   (finish.removal ? schedule.removal_error : schedule.error) = finish.error;
-  if (!finish.error.empty()) return {};
+  if (finish.unreadable && !finish.removal && schedule.times.due(state.clock) && !SD_BUG(backup_waits_for_ever)) {
+    for (std::size_t tier = 0; tier < schedule.latest.size(); ++tier)
+      if ((run->tiers >> tier & 1) != 0) schedule.latest[tier] = {};  // the next run takes its place there
+    run->tiers = 0;
+    run->stage = expired;
+  }
+  if (!finish.error.empty() && !(finish.unreadable && finish.removal)) return {};
   for (const auto& [id, damage] : finish.verdicts)
     if (const auto other = std::ranges::find(schedule.runs, id, &ScheduleRun::id); other != schedule.runs.end())
       other->damage = damage;

@@ -102,11 +102,15 @@ struct FinishBackup {
   // The earlier runs whose state in the archive has changed, each with what is damaged there, or nothing.
   static constexpr std::size_t max_verdicts = 128;
   std::vector<std::pair<std::uint64_t, VdiName>> verdicts = {};
+  bool unreadable = false;  // a snapshot is, so a due run replaces this one; or, after a removal, another save
   static void fields(auto& c, auto& f) {
     f(c.schedule, c.run, c.removal);
     f.text(c.error, max_schedule_text);
   }
-  static void tagged_fields(auto& c, auto& f) { f.at(5).list(c.verdicts, max_verdicts); }
+  static void tagged_fields(auto& c, auto& f) {
+    f.at(5).list(c.verdicts, max_verdicts);
+    f.at(6)(c.unreadable);
+  }
 };
 
 Objection schedule_objection(const State& state, const VdiName& name);  // it does not exist

@@ -108,9 +108,9 @@ HeadPlan plan_head(std::span<const std::byte> so_far, std::size_t body_size) {
   HeadPlan plan;
   const bool known = with_variant(number, [&]<typename T>(T) {
     if constexpr (carries_data<T>) {
-      std::size_t name = 0;
+      const T fixed{};
       std::size_t size = min_body;
-      if constexpr (std::is_same_v<T, VdiWrite>) {
+      if constexpr (std::is_same_v<T, VdiWrite> || std::is_same_v<T, MirrorRefill>) {  // they begin with a name
         size += 8;
         if (size > body_size) {
           plan = {Kind::malformed, 0};
@@ -125,10 +125,8 @@ HeadPlan plan_head(std::span<const std::byte> so_far, std::size_t body_size) {
           plan = {Kind::malformed, 0};
           return;
         }
-        name = static_cast<std::size_t>(claimed);
-        size += name + 8 + 1;
+        T::fields(fixed, [&](const std::string&, const auto&... rest) { size += claimed + (sizeof rest + ...); });
       } else {
-        const T fixed{};
         T::fields(fixed, [&]<WireInteger... Field>(const Field&...) { size += (sizeof(Field) + ... + 0); });
       }
       size += 8;  // the length of the data

@@ -4,7 +4,7 @@ namespace sd {
 
 bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoRequest::Kind kind) {
   if (kind == IoRequest::Kind::fill) return vdi.successor != 0 || state.level >= layers_level;
-  return kind == IoRequest::Kind::adopt && vdi.successor != 0;
+  return (kind == IoRequest::Kind::adopt || kind == IoRequest::Kind::refill) && vdi.successor != 0;
 }
 
 Status verify_sharing(const cluster::State& state, const IoRequest& request, bool of_client, std::uint64_t sent_at) {

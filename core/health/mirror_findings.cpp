@@ -98,7 +98,7 @@ void add_mirror_findings(const cluster::State& state, std::vector<Finding>& find
       add(Severity::warning, "MIRROR_DAMAGED",
           "may have lost blocks of VDI " + cluster::in_quotes(entry.damaged.front()) +
               (entry.damaged.size() > 1 ? " and others" : "") + " on this cluster; " +
-              (mirror.sends() ? "if the other cluster has them, a switch-over repairs them"
+              (mirror.sends() ? "the next transfer fetches them, if the secondary has them"
                               : "the next transfer sends them again, if the primary has them"));
     if (entry.split)
       add(Severity::error, "MIRROR_SPLIT_BRAIN",

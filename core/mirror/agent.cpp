@@ -211,7 +211,7 @@ Time Agent::next_deadline() const {
 
 void Agent::check_invariants() const {
   SD_ASSERT(impl_->rounds_.size() <= 2 * max_rounds, "the number of rounds is bounded");
-  SD_ASSERT(impl_->in_flight_.size() <= max_in_flight + 2 * max_rounds * cluster::max_group_members,
+  SD_ASSERT(impl_->in_flight_.size() <= max_in_flight + 4 * max_rounds * cluster::max_group_members,
             "the number of requests in flight is bounded");
   SD_ASSERT(next_deadline() != never, "the agent always polls again");
   for (const auto& [number, running] : impl_->rounds_)

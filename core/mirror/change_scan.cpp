@@ -11,26 +11,28 @@ namespace sd::mirror {
 ChangeScan::ChangeScan(client::MirrorPlan plan, const client::MirrorTicket& ticket,
                        const std::optional<client::MirrorTarget>& target)
     : plan_(std::move(plan)), ticket_(ticket.ticket), first_(ticket.progress.objects), end_(manifest().objects()) {
-  seeded_ = target && first_ < target->seeded_until;
+  const bool seeded = target && first_ < target->seeded_until;
   for (std::uint64_t vdi = 0, begin = 0; target && begin < end_; begin += manifest().vdis[vdi++].objects())
-    if (begin > first_ && (seeded_ || !plan_.sources[vdi].like.text.empty())) end_ = begin;
+    if (begin > first_ && (seeded || !plan_.sources[vdi].like.text.empty())) end_ = begin;
   add_damage(plan_.damage, false);
   if (target) add_damage(target->damage, true);
-  if (seeded_) add_damage({.anywhere = true}, true);
+  if (seeded) add_damage({.anywhere = true}, true);
   const std::uint64_t from = std::max(first_, plan_.verify_from), to = std::min(end_, plan_.verify_to);
   // The target may have data, or lost objects, where the source has none.
-  lists_ = {List{Step::changes, first_, seeded_ ? 0 : end_}, List{Step::stored, from, to},
+  lists_ = {List{Step::changes, first_, seeded ? 0 : end_}, List{Step::stored, from, to},
             List{Step::stored_there, from, target ? to : 0}};
 }
 
 void ChangeScan::add_damage(const cluster::MirrorDamage& damage, bool there) {
   if (damage.anywhere) {
+    doubtful_ = doubtful_ || there;
     plan_.verify_from = 0;
     plan_.verify_to = plan_.max_verified = UINT64_MAX;
   }
   for (std::uint64_t begin = 0; const cluster::MirroredVdi& vdi : manifest().vdis) {
     for (const auto& [name, index] : damage.objects)
-      if (name.text == vdi.name && index < vdi.objects() && begin + index >= first_) damaged_[begin + index] |= there;
+      if (name.text == vdi.name && index < vdi.objects() && begin + index >= first_)
+        damaged_[begin + index].*(there ? &Work::lost_there : &Work::lost_here) = true;
     begin += vdi.objects();
   }
 }
@@ -78,7 +80,7 @@ std::optional<Work> ChangeScan::take(Queries& out) {
 
   const auto [vdi, index] = client::place_in(manifest(), object);
   Work work{object, cluster::bytes_in_object(manifest().vdis[vdi].size, index)};
-  work.seeded = seeded_;
+  work.doubtful = doubtful_;
   for (List& list : lists_) {
     if (list.found.empty() || list.found.front().object != object) continue;
     if (list.step == Step::changes) {
@@ -94,7 +96,8 @@ std::optional<Work> ChangeScan::take(Queries& out) {
       if (list.step != Step::changes) list = {list.step};
   if (const auto damaged = damaged_.extract(object)) {
     work.verify = true;
-    work.lost_there = damaged.mapped();
+    work.lost_there = damaged.mapped().lost_there;
+    work.lost_here = damaged.mapped().lost_here;
   }
   return work;
 }

@@ -15,7 +15,8 @@ struct Work {
   Blocks in_cut = {}, in_base = {};  // see client::ChangedObject
   bool verify = false;               // also compare the other blocks
   bool lost_there = false;           // the target has lost blocks of it
-  bool seeded = false;               // the target has the data of another VDI, not of the base
+  bool lost_here = false;            // so has the source
+  bool doubtful = false;             // the target may have other data than the base: it was seeded, or has lost writes
   Blocks changed() const { return in_cut | in_base; }
 };
 
@@ -36,6 +37,7 @@ class ChangeScan {
   bool on_page(Step step, std::string_view reply);  // false: it is invalid
   // Step::read or Step::read_base for these blocks of the object, as far as that snapshot has them.
   Queries reads(Step step, const Work& work, const Blocks& blocks) const;
+  std::string snapshot_name(std::size_t vdi, bool base) const;
 
  private:
   // The objects that one kind of request reports.
@@ -46,7 +48,6 @@ class ChangeScan {
     bool waiting = false;
   };
 
-  std::string snapshot_name(std::size_t vdi, bool base) const;
   std::uint64_t page_length(const List& list) const;
   Query page_request(const List& list) const;
   void add_damage(const cluster::MirrorDamage& damage, bool there);
@@ -54,9 +55,9 @@ class ChangeScan {
   client::MirrorPlan plan_;
   const std::uint64_t ticket_, first_;
   std::uint64_t end_;  // before a VDI that is to be seeded, or after one that was
-  bool seeded_ = false;
+  bool doubtful_ = false;
   std::array<List, 3> lists_;
-  std::map<std::uint64_t, bool> damaged_;  // true: at the target
+  std::map<std::uint64_t, Work> damaged_;  // only where they are damaged
 };
 
 }  // namespace sd::mirror

@@ -17,6 +17,8 @@ enum class Step : std::uint8_t {
   stored,
   read,
   read_base,
+  find_lost,
+  refill,
   // To the other cluster:
   hello,
   begin,
@@ -29,6 +31,7 @@ enum class Step : std::uint8_t {
   flush,
   digest,
   probe,
+  fetch,
   advance,
 };
 constexpr bool is_remote(Step step) { return step >= Step::hello; }

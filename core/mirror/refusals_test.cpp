@@ -94,7 +94,7 @@ TEST(MirrorRefusals, OfEverythingButTransfersToAMirrorKey) {
   EXPECT_THAT(w.a.ask(VdiRead{"x", 0, 512}, {}, access::Role::mirror), HasSubstr("may not"));
   SdRequest::each_type([&]<typename T> {
     if (std::is_same_v<T, Unsupported>) return;
-    const bool transfers = T::number >= MirrorHello::number && T::number <= MirrorBlockDigests::number;
+    const bool transfers = T::number >= MirrorHello::number && T::number <= MirrorRead::number;
     EXPECT_NE(w.a.ask(T{}, {}, access::Role::mirror).contains("may not"), transfers) << T::number;
     EXPECT_TRUE(!transfers || w.a.ask(T{}, {}, access::Role::monitor).contains("may not")) << T::number;
   });

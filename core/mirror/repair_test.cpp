@@ -89,6 +89,37 @@ bool refuses_a_damaged_write() {
   return flipped && w.is_whole();
 }
 
+// The block is lost after it was read for sending, so the target may still have its former contents.
+bool refills_no_changed_block() {
+  Paired w;
+  w.write(w.a, "x", block);
+  w.lose_and_notice(w.a, 0);
+  w.a.on_io = [&](const IoRequest& request) {
+    if (request.kind == IoRequest::Kind::read && request.length == limits::piece_size) w.a.lose_block("x", block);
+  };
+  w.network = [](std::uint32_t number) { return number == MirrorCheckedWrite::number ? Fate::delayed : Fate::served; };
+  const auto image = w.a.image("x");
+  w.sync(w.a);
+  return w.a.image("x") == image && w.a.ask(VdiRead{"x", 0, block}).empty();
+}
+
+// During the transfer the guest changes the lost block, and a snapshot loses that version too.
+bool refills_nothing_behind_a_later_snapshot() {
+  Paired w;
+  w.lose_and_notice(w.a, 0);
+  std::optional<site_test::Image> image;
+  w.network = [&](std::uint32_t number) {
+    if (number != MirrorRead::number || image) return Fate::served;
+    w.write(w.a, "x", 0);
+    EXPECT_EQ(w.a.ask(VdiSnapshot{"x", "later"}), "");
+    w.a.lose_block("x", 0);
+    image = w.a.image("x");
+    return Fate::served;
+  };
+  w.sync(w.a);
+  return w.a.image("x") == image;
+}
+
 bool keeps_an_unsent_vdi_at_a_failback() {
   Paired w;
   w.cut_link();
@@ -207,6 +238,8 @@ TEST(MirrorRepair, SendsAnObjectWithKnownDamageAgain) { EXPECT_TRUE(repairs_know
 TEST(MirrorRepair, FindsOtherDamageWithinThePeriod) { EXPECT_TRUE(finds_unknown_damage_in_time()); }
 TEST(MirrorRepair, PrecedesASwitchOver) { EXPECT_TRUE(hands_over_only_a_whole_copy()); }
 TEST(MirrorRepair, SurvivesAnInterruptedErase) { EXPECT_TRUE(survives_an_interrupted_erase()); }
+TEST(MirrorRepair, RefillsNoChangedBlock) { EXPECT_TRUE(refills_no_changed_block()); }
+TEST(MirrorRepair, RefillsNothingBehindALaterSnapshot) { EXPECT_TRUE(refills_nothing_behind_a_later_snapshot()); }
 TEST(MirrorTransfer, RefusesADamagedWrite) { EXPECT_TRUE(refuses_a_damaged_write()); }
 TEST(MirrorTransfer, SendsWhatAShrinkCutOff) { EXPECT_TRUE(sends_what_a_shrink_cut_off()); }
 TEST(MirrorTransfer, FindsBlocksThatMoveMeanwhile) { EXPECT_TRUE(finds_blocks_that_move()); }
@@ -214,15 +247,18 @@ TEST(MirrorFailback, KeepsAVdiThatThePeerNeverHad) { EXPECT_TRUE(keeps_an_unsent
 
 #ifdef SD_SIM_BUGS
 TEST(MirrorRepair, PlantedBugsAreCaught) {
-  const std::pair<SimBug, bool (*)()> cases[] = {{SimBug::mirror_ignores_damage, repairs_known_damage},
-                                                 {SimBug::mirror_never_verifies, finds_unknown_damage_in_time},
-                                                 {SimBug::mirror_hands_over_damage, hands_over_only_a_whole_copy},
-                                                 {SimBug::mirror_resumes_after_erase, survives_an_interrupted_erase},
-                                                 {SimBug::mirror_skips_checksum, refuses_a_damaged_write},
-                                                 {SimBug::mirror_trashes_unsent, keeps_an_unsent_vdi_at_a_failback},
-                                                 {SimBug::mirror_forgets_seed, resumes_a_seeded_vdi},
-                                                 {SimBug::changes_ignore_shrink, sends_what_a_shrink_cut_off},
-                                                 {SimBug::changes_newest_first, finds_blocks_that_move}};
+  const std::pair<SimBug, bool (*)()> cases[] = {
+      {SimBug::mirror_ignores_damage, repairs_known_damage},
+      {SimBug::mirror_never_verifies, finds_unknown_damage_in_time},
+      {SimBug::mirror_hands_over_damage, hands_over_only_a_whole_copy},
+      {SimBug::mirror_resumes_after_erase, survives_an_interrupted_erase},
+      {SimBug::mirror_skips_checksum, refuses_a_damaged_write},
+      {SimBug::mirror_trashes_unsent, keeps_an_unsent_vdi_at_a_failback},
+      {SimBug::mirror_forgets_seed, resumes_a_seeded_vdi},
+      {SimBug::refill_with_base, refills_no_changed_block},
+      {SimBug::refill_past_snapshot, refills_nothing_behind_a_later_snapshot},
+      {SimBug::changes_ignore_shrink, sends_what_a_shrink_cut_off},
+      {SimBug::changes_newest_first, finds_blocks_that_move}};
   for (const auto& [bug, holds] : cases) {
     planted_bug = bug;
     EXPECT_FALSE(holds()) << static_cast<int>(bug);
@@ -260,19 +296,36 @@ TEST(MirrorRepair, DamageAfterTheDemotionNeedsForce) {
   EXPECT_EQ(w.b.ask(MirrorPromote{"m", true}), "");
 }
 
-TEST(MirrorRepair, ADamagedPrimaryKeepsSendingAndIsRepairedByASwitchOver) {
+TEST(MirrorRepair, ADamagedPrimaryKeepsSendingAndGetsItsBlockBack) {
   Paired w;
   w.lose_and_notice(w.a, 0);
-  w.write(w.a, "x", block);
-  w.sync(w.a);
-  EXPECT_TRUE(w.is_whole());
   EXPECT_EQ(World::findings(w.a) + "/" + World::findings(w.b), "MIRROR_DAMAGED/");
+  w.write(w.a, "x", block);
+  const auto image = w.a.image("x");
+  w.sync(w.a);
+  EXPECT_TRUE(w.is_whole() && w.a.is_readable("x"));
+  EXPECT_EQ(w.a.image("x"), image);
+  w.sync(w.a);  // verifies the repair
+  EXPECT_EQ(World::findings(w.a), "");
+}
+
+TEST(MirrorRepair, EachSideGetsTheBlockThatTheOtherHas) {
+  Paired w;
+  w.lose_and_notice(w.a, 0);
+  w.lose_and_notice(w.b, block);
+  for (int i = 0; i < 2; ++i) w.sync(w.a);
+  EXPECT_TRUE(w.is_whole() && w.a.is_readable("x"));
+  EXPECT_EQ(World::findings(w.a) + World::findings(w.b), "");
+}
+
+TEST(MirrorRepair, ASwitchOverJoinsWhatBothSidesHave) {
+  Paired w;
+  w.lose_and_notice(w.a, 0);
+  w.lose_and_notice(w.b, block);
   EXPECT_EQ(w.a.ask(MirrorDemote{"m"}), "");
   w.run();
   EXPECT_EQ(w.b.ask(MirrorPromote{"m"}), "");
-  w.sync(w.b);
-  EXPECT_TRUE(w.is_whole() && w.a.is_readable("x"));
-  EXPECT_EQ(World::findings(w.a), "");
+  EXPECT_TRUE(w.is_whole());
 }
 
 TEST(MirrorRepair, TheFindingOfAPrimaryEndsWhenTheGuestOverwritesTheBlock) {
@@ -281,7 +334,6 @@ TEST(MirrorRepair, TheFindingOfAPrimaryEndsWhenTheGuestOverwritesTheBlock) {
   w.write(w.a, "x", 0);
   w.sync(w.a);
   EXPECT_TRUE(w.is_whole());
-  w.sync(w.a);  // the previous one has met the damage in its base
   EXPECT_EQ(World::findings(w.a), "");
 }
 
@@ -297,6 +349,19 @@ TEST(MirrorRepair, DamageOnBothSidesStopsOnlyASwitchOver) {
   w.run();
   EXPECT_EQ(World::status(w.a).role, "demoting");
   EXPECT_THAT(World::status(w.a).error, HasSubstr("lost blocks on both clusters"));
+}
+
+TEST(MirrorRepair, AReaderOfTheDamagedCopyDoesNotStopASwitchOver) {
+  Paired w;
+  w.lose_and_notice(w.b, 0);
+  w.network = [&](std::uint32_t number) {
+    if (number == MirrorAdvance::number) w.b.ask(VdiRead{"x", 0, block});
+    return Fate::served;
+  };
+  EXPECT_EQ(w.a.ask(MirrorDemote{"m"}), "");
+  w.run();
+  EXPECT_EQ(w.b.ask(MirrorPromote{"m"}), "");
+  EXPECT_TRUE(w.is_whole());
 }
 
 TEST(MirrorRepair, ALostIndexGetsAFullCopy) {

@@ -41,8 +41,7 @@ void Round::on_refusal(const Subject& subject, const client::Failure& failure) {
   const bool unknown =
       failure.error == client::SdError::no_support || failure.message.ends_with("its key only sends mirrors");
   if (error_.empty() && subject.step == Step::repairs && unknown) return start_transfer(std::nullopt);
-  const bool unreadable = transfer_ && failure.error == client::SdError::eio;
-  const std::string why = unreadable ? transfer_->on_io_error(subject, failure.message) : failure.message;
+  const std::string why = transfer_ ? transfer_->on_refusal(subject, failure) : failure.message;
   if (!why.empty()) on_failure(subject.step, why);
 }
 

@@ -10,7 +10,7 @@
 #include "core/admin/service.hpp"
 #include "core/base/runs.hpp"
 #include "core/compat/frames.hpp"
-#include "core/volume/layer.hpp"
+#include "core/volume/substitute.hpp"
 
 namespace sd::mirror::site_test {
 
@@ -107,7 +107,7 @@ class Site final : public client::Backend {
     if (on_io) on_io(request);
     if (meets_lost_block(request)) result = Status::io_error;
     if (!request.data.empty() && full) result = Status::no_space;
-    if (!request.data.empty() && log.find(request.vid)->read_only) result = Status::read_only;
+    if (request.kind == client::IoRequest::Kind::write && log.find(request.vid)->read_only) result = Status::read_only;
     work_.emplace_back([this, result, data = result == Status::ok ? perform(request) : Payload{}](auto& out) {
       service_.on_io(1, result, data, *this, out);
     });
@@ -165,6 +165,13 @@ class Site final : public client::Backend {
     return reply;
   }
 
+  Payload take_lost(const cluster::Vdi& vdi, std::uint64_t offset, const Substitute& substitute) {
+    for (const auto& [at, vid] : lost_blocks(vdi))
+      if (at - offset < limits::piece_size && (substitute.blocks >> (at - offset) / limits::block_size & 1) != 0)
+        written[vdi.vid][at] = substitute.piece.text().substr(at - offset, limits::block_size);
+    return {};
+  }
+
   // Nearest entry first.
   void each_block(const cluster::Vdi* vdi, const std::function<void(Vid, std::uint64_t, const std::string&)>& visit) {
     for (std::uint64_t end = vdi->size; vdi; end = std::min(end, vdi->inherited), vdi = log.find(vdi->parent))
@@ -175,6 +182,7 @@ class Site final : public client::Backend {
   Payload perform(const client::IoRequest& request) {
     using enum client::IoRequest::Kind;
     cluster::Vdi& vdi = log.vdis.at(request.vid);
+    if (request.kind == refill) return take_lost(vdi, request.offset, *Substitute::decode(joined(request.data, pool_)));
     if (request.kind == owners || request.kind >= blocks) return describe(request);
     Slice data = request.kind == write ? joined(request.data, pool_) : pool_.zeros(request.length);
     if (request.kind == read) {

@@ -12,9 +12,10 @@ Transfer::Transfer(const Options& options, History& history, client::MirrorPlan 
     : options_(options),
       ticket_(ticket.ticket),
       by_blocks_(target.has_value()),
+      follows_failure_(history.failures > 0),
       progress_(ticket.progress),
       scan_(std::move(plan), ticket, target),
-      batch_limit_(history.failures > 0 ? 1 : options.batch_objects),
+      batch_limit_(follows_failure_ ? 1 : options.batch_objects),
       throttle_(history.throttle) {}
 
 void Transfer::run(Time now, std::uint64_t rate, Queries& out) {
@@ -46,8 +47,10 @@ bool Transfer::batch_is_full(Time now) const {
          (scan_.position() > progress_.objects && (batch_.objects >= batch_limit_ || now >= batch_.end));
 }
 
-// An object with known damage is not read at the target first, which would report that damage again.
+// An object with known damage is not read at the target first, which would report that damage again. Writes
+// beside a lost block of an erasure code are slow, and may be why the previous attempt timed out.
 Transfer::Method Transfer::first_method(const Work& work) const {
+  if (work.lost_there && follows_failure_) return Method::erase;
   if (work.lost_there || SD_BUG(mirror_sends_everything)) return Method::rewrite;
   return work.verify || !by_blocks_ ? Method::compare : Method::blocks;
 }
@@ -74,6 +77,8 @@ void Transfer::copy(Time now, Queries& out) {
   }
   for (; !reads_.empty() && reads_in_flight_ < max_reads; reads_.pop_front(), ++reads_in_flight_)
     out.push_back(std::move(reads_.front()));
+  for (auto& [object, reading] : reading_)
+    if (reading.refill) std::ranges::move(reading.refill->take_queries(), std::back_inserter(out));
   const bool idle = !scan_.waiting() && retries_.empty() && reading_.empty() && writes_.empty() && in_flight_ == 0;
   if (idle && batch_is_full(now)) flush(out);
 }
@@ -89,7 +94,9 @@ void Transfer::begin(const Task& task) {
     }
   };
   read(Step::read, task.method == Method::blocks ? work.in_cut : ~Blocks{});
-  if (task.method <= Method::compare) read(Step::read_base, work.in_base);
+  // The base keeps its damage after a refill, and a read would report that again.
+  reading.base_failed = work.lost_here && task.method <= Method::compare;
+  if (task.method <= Method::compare && !work.lost_here) read(Step::read_base, work.in_base);
   if (task.method == Method::patch) {
     ++reading.pending;
     writes_.push_back({Step::block_digests, client::MirrorBlockDigests{ticket_, work.object}, work.object});
@@ -101,6 +108,11 @@ std::string Transfer::on_step_done(std::uint64_t object) {
   Reading& reading = reading_.at(object);
   if (--reading.pending > 0) return {};
   std::string why;
+  if (!reading.cut_error.empty() && may_refill(reading)) {
+    ++reading.pending;
+    reading.refill.emplace(scan_, ticket_, reading.task.work);
+    return {};
+  }
   if (!reading.cut_error.empty()) {
     why = on_unreadable_source(reading);
   } else if (reading.missing_bytes != 0 && !reading.base_failed) {
@@ -116,10 +128,29 @@ std::string Transfer::on_step_done(std::uint64_t object) {
   return why;
 }
 
+// A patch follows a wrong digest, so the target's object cannot be trusted.
+bool Transfer::may_refill(const Reading& reading) const {
+  const auto& [work, method, is_retry] = reading.task;
+  return by_blocks_ && !reading.refill && !work.doubtful && method != Method::blocks && method != Method::patch &&
+         !SD_BUG(mirror_never_refills);
+}
+
+std::string Transfer::on_refill_reply(const Subject& subject, std::string_view bytes) {
+  Reading& reading = reading_.at(subject.object);
+  reading.refill->on_reply(subject, bytes);
+  if (!reading.refill->done()) return {};
+  if (auto object = reading.refill->take_object()) {
+    reading.cut = std::move(*object);
+    reading.cut_error.clear();
+    reading.base_failed = true;
+  }
+  return on_step_done(subject.object);
+}
+
 // The target keeps what it has of the unchanged blocks, which may be their last good copy.
 std::string Transfer::on_unreadable_source(const Reading& reading) {
   const Work& work = reading.task.work;
-  if (reading.task.method == Method::blocks || reading.task.is_retry || work.seeded ||
+  if (reading.task.method == Method::blocks || reading.task.is_retry || work.doubtful ||
       (!by_blocks_ && work.changed().any()))
     return reading.cut_error + "; if blocks of " + object_text(work.object) +
            " are lost, overwrite or trim them, then run `dog mirror sync --restart`";
@@ -216,6 +247,7 @@ std::string Transfer::on_reply(const Subject& subject, std::string bytes) {
   const auto [step, object, offset] = subject;
   if (step == Step::changes || step == Step::stored || step == Step::stored_there)
     return scan_.on_page(step, bytes) ? "" : "the list of changes is invalid";
+  if (Refill::owns(step)) return on_refill_reply(subject, bytes);
   if (is_remote(step)) {
     --in_flight_;
     if (step == Step::digest) return on_digest(object, bytes);
@@ -229,8 +261,11 @@ std::string Transfer::on_reply(const Subject& subject, std::string bytes) {
   return on_step_done(object);
 }
 
-std::string Transfer::on_io_error(const Subject& subject, const std::string& why) {
+std::string Transfer::on_refusal(const Subject& subject, const client::Failure& failure) {
   const auto [step, object, offset] = subject;
+  const std::string& why = failure.message;
+  if (failure.error != client::SdError::eio && step != Step::refill) return why;
+  if (Refill::owns(step)) return on_refill_reply(subject, {});
   if (step == Step::read)
     reading_.at(object).cut_error = why;
   else if (step == Step::read_base)

@@ -10,6 +10,7 @@
 #include "core/mirror/agent.hpp"
 #include "core/mirror/change_scan.hpp"
 #include "core/mirror/delta.hpp"
+#include "core/mirror/refill.hpp"
 
 namespace sd::mirror {
 
@@ -26,7 +27,7 @@ struct History {
 
 class Transfer {
  public:
-  // Limits on objects being read, and on requests in flight. They also bound the memory, to about 32 MB.
+  // Limits on objects being read, and on requests in flight. They also bound the memory, to about 48 MB.
   static constexpr std::size_t max_reading = 2, max_reads = 32, max_writes = 16, max_digests = 8;
   static constexpr std::size_t max_write_bytes = 256u << 10;
 
@@ -39,7 +40,7 @@ class Transfer {
   void run(Time now, std::uint64_t rate, Queries& out);
   // These return why the attempt has failed, or nothing.
   std::string on_reply(const Subject& subject, std::string bytes);
-  std::string on_io_error(const Subject& subject, const std::string& why);
+  std::string on_refusal(const Subject& subject, const client::Failure& failure);
   void next_batch();
   bool finished() const { return scan_.finished(); }  // there is no next batch
   const cluster::MirrorProgress& progress() const { return progress_; }
@@ -66,6 +67,7 @@ class Transfer {
     SparseObject cut = {}, base = {};
     std::string cut_error = {}, block_digests = {};
     bool base_failed = false, erased = false;
+    std::optional<Refill> refill = {};  // after a `cut_error`
   };
   struct Check {
     Task task;
@@ -86,6 +88,8 @@ class Transfer {
   Method first_method(const Work& work) const;
   void begin(const Task& task);
   std::string on_step_done(std::uint64_t object);
+  bool may_refill(const Reading& reading) const;
+  std::string on_refill_reply(const Subject& subject, std::string_view bytes);
   std::string on_unreadable_source(const Reading& reading);
   static Blocks blocks_to_send(const Reading& reading);
   void queue_writes(const Reading& reading);
@@ -98,6 +102,7 @@ class Transfer {
   const Options& options_;
   const std::uint64_t ticket_;
   const bool by_blocks_;  // the target is at repairs_level
+  const bool follows_failure_;
   cluster::MirrorProgress progress_;
   ChangeScan scan_;
   Batch batch_;

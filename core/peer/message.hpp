@@ -373,7 +373,8 @@ struct GatewayRequest {
     blocks,
     layers,
     adopt,
-    pages
+    pages,
+    refill
   };
   std::uint64_t id = 0;
   std::uint64_t oldest = 0;
@@ -397,7 +398,7 @@ struct GatewayRequest {
 
   static void fields(auto& m, auto& f) {
     f(m.id, m.oldest, m.origin, m.gateway);
-    f.choice(m.op, f.level >= repairs_level ? Op::pages : f.level >= layers_level ? Op::adopt : Op::blocks);
+    f.choice(m.op, f.level >= repairs_level ? Op::refill : f.level >= layers_level ? Op::adopt : Op::blocks);
     f(m.vid, m.created_index, m.owner_index, m.first_index, m.lock_index, m.offset, m.length, m.exclusive, m.fua,
       m.keep_allocated);
     if (f.level >= heirs_level) f(m.of_client);

@@ -146,7 +146,8 @@ class VdiJobs {
   Scans scans_;
   std::pair<std::uint64_t, Vid> next_handed_over_;  // in DiskLookup::handovers: no earlier one needs a scan
   Cuts cuts_;
-  std::vector<Vid> own_cuts_;  // the entries of this node that are unsealed or unflushed
+  std::vector<Vid> own_cuts_;       // the entries of this node that are unsealed or unflushed
+  std::uint64_t cuts_seen_at_ = 0;  // log index
   std::uint64_t passed_barrier_ = 0;
   std::map<Vid, Handover> handovers_;
   std::uint64_t last_handover_ = 0;

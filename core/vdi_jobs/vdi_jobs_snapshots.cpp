@@ -51,8 +51,10 @@ void VdiJobs::forget_cuts() {
       if (state_.find(vid)->owner == self_) own_cuts_.push_back(vid);
   cuts_.keep([&](Vid vid) {
     const cluster::Vdi* vdi = state_.find(vid);
-    return vdi && vdi->owner == self_ && (state_.unsealed().contains(vid) || state_.unflushed().contains(vid));
+    if (!vdi || vdi->created_index > cuts_seen_at_) return false;  // it may only have the same number
+    return vdi->owner == self_ && (state_.unsealed().contains(vid) || state_.unflushed().contains(vid));
   });
+  cuts_seen_at_ = state_.applied;
 }
 
 void VdiJobs::advance_cuts(Time now, GatewayEffects& out) {

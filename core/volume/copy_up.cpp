@@ -101,6 +101,12 @@ bool CopyUps::add(std::uint32_t index, Pieces pieces, const Blocks& blocks) {
   return true;
 }
 
+void CopyUps::offer(std::uint32_t index, std::uint32_t offset, const Substitute& substitute) {
+  for (std::uint32_t at = 0; at < limits::piece_size; at += limits::block_size)
+    if ((substitute.blocks >> at / limits::block_size & 1) != 0)
+      copies_.at(index).substitutes[offset + at] = substitute.piece.part(at, limits::block_size);
+}
+
 void CopyUps::set_for_trim(std::uint32_t index, const Blocks& covered) {
   Copy& copy = copies_.at(index);
   copy.for_trim = true;
@@ -242,12 +248,16 @@ void CopyUps::go_on(std::uint32_t index, Copy& copy) {
   }
 }
 
-void CopyUps::on_unreadable(Copy& copy, std::uint32_t offset) {
+void CopyUps::on_unreadable(std::uint32_t index, Copy& copy, std::uint32_t offset) {
   const Pieces piece = pieces_touched(offset, 1);
-  if ((copy.gaps.pieces & piece) != 0)
-    copy.gaps.unreadable.set(offset / limits::block_size);
-  else
+  const auto substitute = copy.substitutes.find(offset);
+  const std::uint32_t shared = ancestors_.shared(index, copy.from);
+  if ((copy.gaps.pieces & piece) == 0)
     copy.left |= (blocks_of(copy.wanted) | copy.singles) & blocks_of(piece) & ~copy.own;
+  else if (substitute == copy.substitutes.end() || offset >= shared)
+    copy.gaps.unreadable.set(offset / limits::block_size);
+  else if (!copy.own.test(offset / limits::block_size) && !outdated(copy))
+    store(index, copy, offset, substitute->second.part(0, std::min(limits::block_size, shared - offset)));
   copy.gaps.pieces |= piece;
 }
 
@@ -256,7 +266,7 @@ void CopyUps::on_read(std::uint32_t index, std::uint32_t offset, Status status, 
   Copy* copy = find(index, Stage::copying);
   if (!copy) return;
   if (status == Status::damaged && context_.state.level >= lost_entries_level) {
-    on_unreadable(*copy, offset);
+    on_unreadable(index, *copy, offset);
     return go_on(index, *copy);
   }
   if (copy->status == Status::ok) copy->status = status;

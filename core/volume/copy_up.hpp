@@ -25,7 +25,7 @@
 
 #include "core/replication/object_log.hpp"
 #include "core/volume/ancestors.hpp"
-#include "core/volume/layer.hpp"
+#include "core/volume/substitute.hpp"
 
 namespace sd::volume_detail {
 
@@ -61,6 +61,8 @@ class CopyUps {
   // Directly after want(): the copy also makes these pieces present, and takes these single blocks. False if it has
   // already begun.
   bool add(std::uint32_t index, Pieces pieces, const Blocks& blocks);
+  // After add(): for the piece at `offset`.
+  void offer(std::uint32_t index, std::uint32_t offset, const Substitute& substitute);
   // A trim waits for the copy: it takes no more than it must, and may use the drives' reserve. It can do without
   // the blocks that the trim covers.
   void set_for_trim(std::uint32_t index, const Blocks& covered);
@@ -118,19 +120,20 @@ class CopyUps {
     bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
     bool lost = false;            // renews, but the entry is a lost one
     bool for_trim = false;
-    Vid from = 0;                  // who has what is missing
-    Known made;                    // what the object will be
-    Pieces wanted = 0;             // to be copied
-    Pieces zeros = 0;              // to be all zeros, unless they are wanted
-    Blocks singles;                // to be copied, although their pieces stay missing
-    Blocks left;                   // to be copied, not begun yet
-    OwnBlocks::Blocks own;         // of the object: these are not copied over
-    std::uint64_t generation = 0;  // in which it is made
-    Time enter_at = 0;             // uncertain: when the entry is to be written again
-    std::uint32_t parts = 0;       // reads and writes under way, and whoever begins some
-    bool stored = false;           // something that has to be flushed
-    Blocks trimmed;                // by those who wait
-    Gaps gaps;                     // while copying, its pieces are read block by block
+    Vid from = 0;                                // who has what is missing
+    Known made;                                  // what the object will be
+    Pieces wanted = 0;                           // to be copied
+    Pieces zeros = 0;                            // to be all zeros, unless they are wanted
+    Blocks singles;                              // to be copied, although their pieces stay missing
+    Blocks left;                                 // to be copied, not begun yet
+    OwnBlocks::Blocks own;                       // of the object: these are not copied over
+    std::uint64_t generation = 0;                // in which it is made
+    Time enter_at = 0;                           // uncertain: when the entry is to be written again
+    std::uint32_t parts = 0;                     // reads and writes under way, and whoever begins some
+    bool stored = false;                         // something that has to be flushed
+    Blocks trimmed;                              // by those who wait
+    Gaps gaps;                                   // while copying, its pieces are read block by block
+    std::map<std::uint32_t, Slice> substitutes;  // blocks, by offset
     Status status = Status::ok;
   };
 
@@ -138,7 +141,7 @@ class CopyUps {
   void copy_pieces(std::uint32_t index, Copy& copy);
   void go_on(std::uint32_t index, Copy& copy);
   void store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice data);
-  static void on_unreadable(Copy& copy, std::uint32_t offset);
+  void on_unreadable(std::uint32_t index, Copy& copy, std::uint32_t offset);
   void renew(std::uint32_t index, Copy& copy);
   void enter(std::uint32_t index, Copy& copy);
   void failed(std::uint32_t index, Copy& copy, Status status);

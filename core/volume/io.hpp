@@ -41,6 +41,9 @@ struct IoRequest {
     // which pages of the entry's own index may name objects, of the index object that covers `offset`:
     // a bit for each, in block_map_bytes. From repairs_level on
     pages,
+    // as `adopt` of the piece at `offset`. Blocks that the ancestors have lost come from the Substitute in `payload`.
+    // From repairs_level on
+    refill,
     // the object at `offset` is gone, and its entry in the index: of a snapshot, when nobody sees it any more; only its
     // owner asks for it
     drop,

@@ -1,12 +1,14 @@
 #include "core/volume/layer_requests.hpp"
 
 #include "core/base/sim_bug.hpp"
+#include "core/volume/substitute.hpp"
 
 namespace sd::volume_detail {
 
 using replication::Op;
 
 Status LayerRequests::begin(std::uint64_t io, const IoRequest& request) {
+  if (request.kind == IoRequest::Kind::refill) return begin_refill(io, request);
   const bool punches = request.kind == IoRequest::Kind::punch;
   const std::uint64_t objects = punches ? 1 : request.length;
   const std::size_t selection = total_size(request.payload);
@@ -36,6 +38,26 @@ Status LayerRequests::begin(std::uint64_t io, const IoRequest& request) {
     }
     if (const std::uint64_t id = context_.ops.insert(std::move(op)); !index_.holds_back(first + i, id)) admit(id);
   }
+  return Status::ok;
+}
+
+// A snapshot takes none, because its children may already have looked past it.
+Status LayerRequests::begin_refill(std::uint64_t io, const IoRequest& request) {
+  const Slice bytes = joined(request.payload, context_.pool);
+  const auto substitute = Substitute::decode(bytes);
+  const cluster::Vdi& entry = *context_.state.find(context_.vid);
+  if (!substitute || request.offset % limits::piece_size != 0 || request.offset >= entry.size) return Status::invalid;
+  if (entry.frozen != 0 || entry.created_index != substitute->created_index) return Status::busy;
+  requests_.find(io)->parts_left = 1;
+  const auto index = static_cast<std::uint32_t>(request.offset / limits::object_size);
+  Op op;
+  op.kind = Op::Kind::adopt;
+  op.cause.io = io;
+  op.cause.entry = index;
+  op.offset = static_cast<std::uint32_t>(request.offset % limits::object_size);
+  op.payload = Layer{.present = pieces_touched(op.offset, 1), .held = {}}.encode(context_.pool);
+  op.payload.push_back(bytes);
+  if (const std::uint64_t id = context_.ops.insert(std::move(op)); !index_.holds_back(index, id)) admit(id);
   return Status::ok;
 }
 
@@ -116,8 +138,10 @@ void LayerRequests::adopt(std::uint64_t id, std::uint32_t index) {
   Op* waiting = context_.ops.find(id);
   if (!waiting || waiting->payload.empty()) return;
   const Layer wanted = Layer::decode(waiting->payload).front();
-  if (index_.copies().add(index, wanted.present, index_.takes_blocks() ? wanted.held : Blocks{}))
-    waiting->payload.clear();
+  if (!index_.copies().add(index, wanted.present, index_.takes_blocks() ? wanted.held : Blocks{})) return;
+  if (const auto substitute = Substitute::decode(waiting->payload.back()))
+    index_.copies().offer(index, waiting->offset, *substitute);
+  waiting->payload.clear();
 }
 
 // Strips free only whole stripes.

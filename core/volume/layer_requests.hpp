@@ -1,5 +1,5 @@
-// Requests that report or change which entry of a snapshot chain stores a block: IoRequest::Kind::layers, adopt and
-// punch. None of them changes what a client reads.
+// Requests that report or change which entry of a snapshot chain stores a block: IoRequest::Kind::layers, adopt, refill
+// and punch. None of them changes data that a client can read.
 #pragma once
 #include "core/volume/shared_reads.hpp"
 
@@ -22,6 +22,7 @@ class LayerRequests {
   bool admit(std::uint64_t id);
 
  private:
+  Status begin_refill(std::uint64_t io, const IoRequest& request);
   bool prepare_durable(std::uint32_t first, std::uint32_t count);
   void describe(std::uint64_t id, std::uint32_t index);
   void adopt(std::uint64_t id, std::uint32_t index);

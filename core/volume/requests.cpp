@@ -36,7 +36,8 @@ IoDone Requests::take_answer(std::uint64_t id) {
 bool Requests::changing() const {
   bool found = false;
   ios_.each([&](std::uint64_t, const Io& io) {
-    found = found || io.kind == IoRequest::Kind::write || io.kind == IoRequest::Kind::zero;
+    found = found || io.kind == IoRequest::Kind::write || io.kind == IoRequest::Kind::zero ||
+            io.kind == IoRequest::Kind::refill;
   });
   return found;
 }

@@ -24,7 +24,8 @@ using volume_detail::OwnBlocks;
 Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::State& state,
                const cluster::Placement& placement, const replication::Limits& limits, BlockCache* cache,
                const VolumePast& past)
-    : context_(self, vid, pool, state, placement, limits, *this),
+    : created_index_(state.find(vid) ? state.find(vid)->created_index : 0),
+      context_(self, vid, pool, state, placement, limits, *this),
       objects_(context_, past.ended.generation == state.generation(vid) ? past.ended.round : 0),
       ancestors_(context_),
       index_(context_, objects_, ancestors_, *this),
@@ -134,6 +135,7 @@ void Volume::begin(std::uint64_t io, IoRequest&& request) {
     case IoRequest::Kind::pages: ask_for_pages(io); return;
     case IoRequest::Kind::layers:
     case IoRequest::Kind::adopt:
+    case IoRequest::Kind::refill:
     case IoRequest::Kind::punch:
       if (const Status status = layers_.begin(io, request); status != Status::ok) {
         requests_.find(io)->status = status;

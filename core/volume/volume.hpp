@@ -177,6 +177,7 @@ class Volume final : private replication::OpOwner,
   void admit_internal(IoRequest::Kind request, replication::Op::Kind kind, std::uint32_t index);
   void give_up();
 
+  const std::uint64_t created_index_;  // of its entry
   bool owner_ = true;
   replication::Context context_;
   replication::ObjectLog objects_;

@@ -43,7 +43,9 @@ void Volume::on_state(Time now, VolumeEffects& out) {
   if (!owner_) return;
   const cluster::State& state = context_.state;
   const auto* vdi = state.find(context_.vid);
-  if (!vdi || vdi->deleting || vdi->owner != context_.self) return enter(now, out, [&] { give_up(); });
+  // A node that catches up with the log may find another entry under the number, without seeing this one go.
+  const bool replaced = vdi && vdi->created_index != created_index_ && !SD_BUG(volume_outlives_entry);
+  if (!vdi || vdi->deleting || vdi->owner != context_.self || replaced) return enter(now, out, [&] { give_up(); });
   ancestors_.on_state();
   const bool broken = vdi->owner_since > context_.generation || !context_.is_up(context_.self);
   if (broken) objects_.on_break();

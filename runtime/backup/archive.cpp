@@ -27,8 +27,8 @@ constexpr std::uint32_t skippable = 0x184D2A50, skippable_in_chain = skippable +
 constexpr std::size_t max_head_bytes = 12 + sizeof(Hash);
 constexpr std::size_t max_chain = 2 + Content::max_deeper;
 
-ArchiveDamage damaged(const Hash& hash, std::string_view why) {
-  return ArchiveDamage(fmt::format("the archive is damaged: {} {}", hash_text(hash), why));
+ArchiveLoss damaged(const Hash& hash, std::string_view why) {
+  return ArchiveLoss(fmt::format("the archive is damaged: {} {}", hash_text(hash), why));
 }
 
 Hash hash_of(std::string_view bytes) {
@@ -96,7 +96,7 @@ Content Archive::description(const std::string& save) const {
   if (text->ends_with('\n')) text->pop_back();
   const auto content = content_from(*text);
   if (!content)
-    throw ArchiveDamage(fmt::format("the archive is damaged: the save '{}' has no valid table of contents", save));
+    throw ArchiveLoss(fmt::format("the archive is damaged: the save '{}' has no valid table of contents", save));
   return *content;
 }
 

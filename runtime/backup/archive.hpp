@@ -49,6 +49,10 @@ std::optional<Content> content_from(std::string_view text);
 struct ArchiveDamage : CommandError {
   explicit ArchiveDamage(const std::string& text, int exit = exit_code::failed) : CommandError(exit, text) {}
 };
+// The file is missing or has wrong bytes: no other credentials or release could read it either.
+struct ArchiveLoss : ArchiveDamage {
+  using ArchiveDamage::ArchiveDamage;
+};
 
 // Which contents of an earlier save are read, although their files are listed with the expected size.
 struct Scrutiny {

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "core/base/limits.hpp"
+#include "core/base/sim_bug.hpp"
 #include "core/cluster/sources.hpp"
 #include "runtime/backup/archive_tasks.hpp"
 #include "runtime/backup/changes.hpp"
@@ -133,6 +134,7 @@ Page Saving::page_before(const Subject& subject, std::uint64_t number) const try
   scrutiny.saved_at = before.saved_at;
   scrutiny.from_s = scrutiny.period_s == 0 ? scrutiny.to_s - 1 : before.time;
   scrutiny.period_s = std::max<std::int64_t>(scrutiny.period_s, 1);
+  if (SD_BUG(backup_trusts_listing)) return page;
   const auto stored = archive_.inspect(contents_of(page), scrutiny);
   for (std::size_t i = 0; i < page.size(); ++i)
     if (stored[i] && (chains_ || stored[i]->deeper.empty()))
@@ -197,7 +199,7 @@ void Saving::read_new(const Subject& subject, std::vector<Found>& found, const P
     if (each.known) continue;
     stop_if_interrupted();
     if (asked.size() == Workers::count) take_first();
-    asked.emplace_back(&each, std::async(std::launch::async, read, std::ref(workers_.next()), std::cref(each)));
+    asked.emplace_back(&each, std::async(context_.launch, read, std::ref(workers_.next()), std::cref(each)));
   }
   while (!asked.empty()) take_first();
 }

@@ -7,8 +7,8 @@
 
 namespace sd::backup {
 
-static CommandError unreadable_save(const std::string& name, const CommandError& error) {
-  return CommandError(error.code, fmt::format("cannot read the save '{}': {}", name, error.what()));
+static std::string unreadable_save(const std::string& name, const CommandError& error) {
+  return fmt::format("cannot read the save '{}': {}", name, error.what());
 }
 
 std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive, std::string* damaged) {
@@ -19,8 +19,8 @@ std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive, std:
       // A reader of a bucket does not keep others from deleting a save.
       if (error.code == exit_code::system) throw;
       if (!archive.has(name)) continue;
-      if (!damaged) throw unreadable_save(name, error);
-      *damaged = unreadable_save(name, error).what();
+      if (!damaged) throw CommandError(error.code, unreadable_save(name, error));
+      *damaged = unreadable_save(name, error);
     }
   std::ranges::stable_sort(saves, {}, [](const auto& each) { return each.second.time; });
   return saves;
@@ -68,8 +68,10 @@ std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& nam
         }
       std::ranges::sort(needed);
       needed.erase(std::ranges::unique(needed).begin(), needed.end());
+    } catch (const ArchiveDamage& damage) {
+      throw ArchiveDamage(unreadable_save(name, damage), damage.code);
     } catch (const CommandError& error) {
-      throw unreadable_save(name, error);
+      throw CommandError(error.code, unreadable_save(name, error));
     }
   for (const std::string& name : std::set(names.begin(), names.end())) archive.remove(name);
   return archive.remove_others(needed);

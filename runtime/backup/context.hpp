@@ -2,6 +2,7 @@
 #pragma once
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <vector>
@@ -27,6 +28,8 @@ struct Context {
   std::function<ProgressMeter(const char* activity, std::uint64_t total_bytes)> progress;
   // Reports a cleanup that has failed.
   std::function<void(const std::string&)> warn;
+  // Of a save's reads. The simulator defers them, so that they come in order.
+  std::launch launch = std::launch::async;
 };
 
 }  // namespace sd::backup

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "core/api/printable_text.hpp"
 #include "core/cluster/schedules.hpp"
 #include "runtime/backup/archive_tasks.hpp"
 
@@ -32,20 +33,30 @@ void recall_damage(Archive& archive, const client::BackupJob& job) {
     if (const auto hash = hash_from(run.damage)) archive.distrust(*hash);
 }
 
-// Compares earlier runs with the archive. A verdict is empty, the hash of damaged contents, or a word.
+// Compares runs with the archive. A verdict is empty, the hash of damaged contents, or a word.
 class Audit {
  public:
-  Audit(VdiClient& client, Archive& archive, const client::BackupJob& job)
-      : archive_(archive), job_(job), cluster_(cluster_id(client)), listed_(archive.saves()) {
+  Audit(Archive& archive, const client::BackupJob& job, std::string cluster)
+      : archive_(archive), job_(job), cluster_(std::move(cluster)), listed_(archive.saves()) {
     std::ranges::sort(listed_);
+    scrutiny_.from_s = scrutiny_.to_s = static_cast<std::int64_t>(job.time_s);
+    scrutiny_.period_s = verify_period_s(job);
+    for (const client::SavedRun& run : job.saved) {
+      scrutiny_.from_s = static_cast<std::int64_t>(run.time_s);
+      if (std::ranges::binary_search(listed_, run.tag)) scrutiny_.saved_at = archive.save_time(run.tag);
+    }
   }
 
+  // It reads the files that became due since the previous run, and those that have changed since. That run has not
+  // checked all files of a damaged save, or of a later one.
   std::string verdict(const client::SavedRun& run) try {
     for (const std::string& name : {other_save_name(run.tag, cluster_, run.run), run.tag}) {
       if (!std::ranges::binary_search(listed_, name)) continue;
       const Save save = read_save(archive_, name);
+      Scrutiny scrutiny = scrutiny_;
+      if (!run.damage.empty() || run.run == job_.run) scrutiny.saved_at = archive_.save_time(name);
       if (save.cluster == cluster_ && save.run == fmt::format("{}-{}", job_.schedule_id, run.run))
-        return first_damage(save);
+        return first_damage(save, scrutiny);
     }
     return "missing";
   } catch (const ArchiveDamage&) {
@@ -53,23 +64,18 @@ class Audit {
   }
 
  private:
-  std::string first_damage(const Save& save) {
-    // Files that have changed since the previous run, and those that became due since.
-    const client::SavedRun& previous = job_.saved.back();
-    const bool has_time = std::ranges::binary_search(listed_, previous.tag);
-    const Scrutiny scrutiny{has_time ? archive_.save_time(previous.tag) : INT64_MAX,
-                            static_cast<std::int64_t>(previous.time_s), static_cast<std::int64_t>(job_.time_s),
-                            verify_period_s(job_)};
+  std::string first_damage(const Save& save, const Scrutiny& scrutiny) {
     for (const SavedDisk& disk : save.disks)
       for (const auto& [number, page] : disk.pages) {
-        if (!pages_.contains(page.hash)) {
+        const std::pair key(page.hash, scrutiny.saved_at);
+        if (!pages_.contains(key)) {
           const std::vector<Content> contents = contents_of(read_page(archive_, disk, number));
           const auto stored = archive_.inspect(contents, scrutiny);
           const auto bad = static_cast<std::size_t>(
               std::ranges::find(stored, false, &std::optional<Content>::has_value) - stored.begin());
-          pages_[page.hash] = bad < contents.size() ? hash_text(contents[bad].hash) : "";
+          pages_[key] = bad < contents.size() ? hash_text(contents[bad].hash) : "";
         }
-        if (!pages_[page.hash].empty()) return pages_[page.hash];
+        if (!pages_[key].empty()) return pages_[key];
       }
     return {};
   }
@@ -78,38 +84,14 @@ class Audit {
   const client::BackupJob& job_;
   const std::string cluster_;
   std::vector<std::string> listed_;
-  std::map<Content::Hash, std::string> pages_;  // verdicts; saves share most pages
+  Scrutiny scrutiny_;
+  std::map<std::pair<Content::Hash, std::int64_t>, std::string> pages_;  // verdicts; saves share most pages
 };
 
-RunInArchive find_run(VdiClient& client, const Archive& archive, const client::BackupJob& job) {
-  RunInArchive run;
-  run.header.time = static_cast<std::int64_t>(job.time_s);
-  run.header.cluster = cluster_id(client);
-  run.header.run = fmt::format("{}-{}", job.schedule_id, job.run);
-  run.other_name = other_save_name(job.tag, run.header.cluster, job.run);
-  for (const std::string& name : {job.tag, run.other_name}) {
-    if (!archive.has(name)) continue;
-    const Save save = read_save(archive, name);
-    if (save.cluster == run.header.cluster && save.run == run.header.run) run.saves.push_back(name);
-  }
-  return run;
-}
-
-}  // namespace
-
-void save_run(const Context& context, VdiClient& client, Archive& archive, const client::BackupJob& job) {
-  const RunInArchive run = find_run(client, archive, job);
-  if (!run.saves.empty()) return;
-  recall_damage(archive, job);
-  const Save save = store_snapshots(context, client, archive, run.header, job.vdis, job.tag, verify_period_s(job));
-  archive.keep(archive.has(job.tag) ? run.other_name : job.tag, write_save(archive, save));
-}
-
-std::vector<client::SavedRun> audit_runs(VdiClient& client, Archive& archive, const client::BackupJob& job) {
+std::vector<client::SavedRun> audit_runs(Archive& archive, const client::BackupJob& job, const std::string& cluster) {
   std::vector<client::SavedRun> changed;
   if (job.saved.empty()) return changed;
-  recall_damage(archive, job);
-  Audit audit(client, archive, job);
+  Audit audit(archive, job, cluster);
   for (const client::SavedRun& run : job.saved) {
     if (changed.size() == cluster::FinishBackup::max_verdicts) break;
     if (std::string damage = audit.verdict(run); damage != run.damage)
@@ -118,8 +100,67 @@ std::vector<client::SavedRun> audit_runs(VdiClient& client, Archive& archive, co
   return changed;
 }
 
-void remove_run(VdiClient& client, Archive& archive, const client::BackupJob& job) {
-  delete_saves(archive, find_run(client, archive, job).saves);
+// A save that has lost its description is of no use to anyone. It counts as the run's own if no other one is.
+RunInArchive find_run(VdiClient& client, const Archive& archive, const client::BackupJob& job) {
+  RunInArchive run;
+  run.header.time = static_cast<std::int64_t>(job.time_s);
+  run.header.cluster = cluster_id(client);
+  run.header.run = fmt::format("{}-{}", job.schedule_id, job.run);
+  run.other_name = other_save_name(job.tag, run.header.cluster, job.run);
+  for (const std::string& name : {run.other_name, job.tag}) try {
+      if (!archive.has(name)) continue;
+      const Save save = read_save(archive, name);
+      if (save.cluster == run.header.cluster && save.run == run.header.run) run.saves.push_back(name);
+    } catch (const ArchiveLoss&) {
+      if (run.saves.empty()) run.saves.push_back(name);
+    }
+  return run;
+}
+
+}  // namespace
+
+std::vector<client::SavedRun> save_run(const Context& context, VdiClient& client, Archive& archive,
+                                       const client::BackupJob& job) {
+  const RunInArchive run = find_run(client, archive, job);
+  recall_damage(archive, job);
+  if (run.saves.empty() || !Audit(archive, job, run.header.cluster).verdict({job.run, 0, job.tag}).empty()) {
+    const Save save = store_snapshots(context, client, archive, run.header, job.vdis, job.tag, verify_period_s(job));
+    const Content description = write_save(archive, save);
+    for (const std::string& damaged : run.saves) archive.remove(damaged);
+    archive.keep(archive.has(job.tag) ? run.other_name : job.tag, description);
+  }
+  try {
+    return audit_runs(archive, job, run.header.cluster);
+  } catch (const CommandError& error) {
+    context.warn(fmt::format("the earlier backups in {} were not checked: {}", job.destination, error.what()));
+    return {};
+  }
+}
+
+std::string remove_run(VdiClient& client, Archive& archive, const client::BackupJob& job) {
+  const RunInArchive run = find_run(client, archive, job);
+  try {
+    delete_saves(archive, run.saves);
+    return {};
+  } catch (const ArchiveDamage& damage) {
+    for (const std::string& name : run.saves) archive.remove(name);
+    return fmt::format("no space was freed: {}", client::printable(damage.what()));
+  }
+}
+
+JobOutcome outcome_of(const CommandError& error) {
+  // An empty text would report success.
+  return {.error = *error.what() != 0 ? client::printable(error.what()) : "failed",
+          .busy = error.code == exit_code::not_now,
+          .unreadable = dynamic_cast<const IoError*>(&error) != nullptr};
+}
+
+JobOutcome perform_job(const Context& context, VdiClient& client, Archive& archive, const client::BackupJob& job) try {
+  if (!job.removal) return {.verdicts = save_run(context, client, archive, job)};
+  const std::string error = remove_run(client, archive, job);
+  return {.error = error, .unreadable = !error.empty()};
+} catch (const CommandError& error) {
+  return outcome_of(error);
 }
 
 }  // namespace sd::backup

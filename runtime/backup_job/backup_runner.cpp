@@ -127,27 +127,18 @@ JobOutcome JobLoop::perform(const client::BackupJob& job) const {
   // A removal also creates the archive if need be: its run may never have been saved.
   Archive archive(open_archive_bucket({url, keys(), [this] { throw_if_stopped(stop_); }, context.warn, {}, keys},
                                       ArchivePurpose::saving));
-  if (job.removal) {
-    remove_run(client, archive, job);
-    options_.log.info(fmt::format("removed backup '{}' from {}", job.tag, url.text()));
-    return {};
-  }
-  save_run(context, client, archive, job);
-  options_.log.info(
-      fmt::format("saved backup '{}' to {}: {} uploaded", job.tag, url.text(), client::format_size(archive.added())));
-  try {
-    return {.verdicts = audit_runs(client, archive, job)};
-  } catch (const CommandError& error) {
-    options_.log.warning(fmt::format("the earlier backups in {} were not checked: {}", url.text(), error.what()));
-    return {};
-  }
+  JobOutcome outcome = perform_job(context, client, archive, job);
+  if (!outcome.error.empty()) return outcome;
+  options_.log.info(job.removal ? fmt::format("removed backup '{}' from {}", job.tag, url.text())
+                                : fmt::format("saved backup '{}' to {}: {} uploaded", job.tag, url.text(),
+                                              client::format_size(archive.added())));
+  return outcome;
 }
 
 JobOutcome JobLoop::attempt(const client::BackupJob& job) const try {
   return perform(job);
 } catch (const CommandError& error) {
-  // An empty text would report success.
-  return {*error.what() != 0 ? client::printable(error.what()) : "failed", error.code == exit_code::not_now};
+  return outcome_of(error);
 } catch (const std::exception& error) {
   return {"internal error: " + client::printable(error.what())};
 }

@@ -37,9 +37,9 @@ class BucketArchive : public MemoryClusterTest {
     Archive archive = open();
     save_run(context, vdis, archive, job(run));
   }
-  void remove(std::uint64_t run) {
+  std::string remove(std::uint64_t run) {
     Archive archive = open();
-    remove_run(vdis, archive, job(run));
+    return remove_run(vdis, archive, job(run));
   }
   // Their names.
   std::vector<std::string> verify_saves() {
@@ -207,13 +207,21 @@ TEST_F(BucketArchive, ARunRemovesOnlyItsOwnSave) {
   }
 }
 
-TEST_F(BucketArchive, ADamagedSaveStopsRemovalsButNotBackups) {
+TEST_F(BucketArchive, ADamagedSaveStopsOnlyTheFreeingOfSpace) {
   save(1);
   bucket->objects["p/saves/9"] = "damaged";
   save(2);
-  EXPECT_THAT(failure_of([&] { remove(1); }), HasSubstr("damaged"));
+  EXPECT_THAT(remove(1), HasSubstr("damaged"));
   bucket->objects.erase("p/saves/9");
-  EXPECT_THAT(verify_saves(), ElementsAre("1", "2"));
+  EXPECT_THAT(verify_saves(), ElementsAre("2"));
+}
+
+TEST_F(BucketArchive, DamagedSavesExpireLikeOthers) {
+  for (const unsigned run : {1u, 2u, 3u}) save(run);
+  bucket->objects.at("p/saves/1") = bucket->objects.at("p/saves/2") = "damaged";
+  EXPECT_THAT(remove(1), HasSubstr("cannot read the save '2'"));
+  EXPECT_EQ(remove(2), "");
+  EXPECT_THAT(verify_saves(), ElementsAre("3"));
 }
 
 TEST_F(BucketArchive, EachRunFindsEarlierRunsThatAreDamagedOrMissing) {
@@ -222,7 +230,7 @@ TEST_F(BucketArchive, EachRunFindsEarlierRunsThatAreDamagedOrMissing) {
   third.saved = {{1, 1, "1"}, {2, 2, "2"}};
   const auto audit = [&] {
     Archive archive = open();
-    for (const client::SavedRun& run : audit_runs(vdis, archive, third))
+    for (const client::SavedRun& run : save_run(context, vdis, archive, third))
       third.saved.at(run.run - 1).damage = run.damage;
     return std::pair(third.saved[0].damage, third.saved[1].damage);
   };
@@ -257,8 +265,7 @@ TEST_P(DamagedBucket, TheVerdictsOfASchedulesRunsAreTrue) {
     next.saved = runs;
     {
       Archive archive = open();
-      save_run(context, vdis, archive, next);
-      for (const client::SavedRun& verdict : audit_runs(vdis, archive, next))
+      for (const client::SavedRun& verdict : save_run(context, vdis, archive, next))
         std::ranges::find(runs, verdict.run, &client::SavedRun::run)->damage = verdict.damage;
     }
     runs.push_back({run, run, tag});

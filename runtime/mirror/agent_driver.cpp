@@ -16,7 +16,7 @@ namespace sd::mirror {
 
 namespace {
 
-constexpr std::size_t max_remote_reply_bytes = 64u << 10;  // the other cluster sends no VDI data
+constexpr std::size_t max_remote_reply_bytes = 2 * limits::piece_size;  // the longest is that to a MirrorRead
 
 class AgentDriver {
  public:

@@ -1,39 +1,72 @@
-// Performs one cluster's backup jobs, with the real job queue on each node. The bucket is a set of runs; it is slow and
-// has outages. Every backup that the cluster counts as saved must be in it.
+// Performs one cluster's backup jobs, with the real job queue on each node and the real archive format. The bucket is
+// slow, has outages and gets damaged files. Each backup that a job calls good is restored and compared with History.
 //
-// Not checked: the archive's format and S3, which are in runtime/.
+// Not checked: S3 and the lease on a bucket, and loading into a cluster.
 #pragma once
-#include <set>
+#include <map>
 #include <vector>
 
-#include "core/backup/job_queue.hpp"
+#include "sim/protection/backup_archive.hpp"
+#include "sim/protection/inventory.hpp"
 #include "sim/protection/schedule_checker.hpp"
 
 namespace sd::sim::protection {
 
 class BackupJobs {
  public:
-  BackupJobs(Context& context, Cluster& site, ScheduleChecker& checker)
-      : context_(context), site_(site), checker_(checker), processes_(site.world.nodes.size()) {}
+  BackupJobs(Context& context, Cluster& site, ScheduleChecker& checker, History& history, Inventory& inventory,
+             std::unique_ptr<BackupArchive> archive)
+      : context_(context),
+        site_(site),
+        checker_(checker),
+        history_(history),
+        inventory_(inventory),
+        archive_(std::move(archive)),
+        queues_(site.world.nodes.size()) {}
   void begin();
+  std::string waiting_for();  // until the cluster knows of all damage
 
  private:
-  struct Process {
+  struct Queue {
     std::uint32_t incarnation = 0;
-    backup::JobQueue queue = {};
+    backup::JobQueue jobs = {};
   };
+  struct Run {
+    std::size_t vdis = 0;
+    std::map<std::string, Image*> images;  // by each name that a VDI has had
+  };
+  struct Attempt {
+    MachineId node = 0;
+    client::BackupJob job;
+    std::unique_ptr<BackupProcess> process;
+    bool was_saved = false;  // the archive had the run when the attempt began
+    bool disturbed = false;  // the archive was damaged meanwhile
+  };
+
+  void on_transition(const Transition& change);
+  void strike();
   void poll_later(MachineId node);
   void poll(MachineId node);
-  void finish(MachineId node, const client::BackupJob& job);
-  backup::JobOutcome perform(const client::BackupJob& job);
-  void check_bucket();
+  bool is_alive(MachineId node) const;
+  void start(MachineId node, const client::BackupJob& job);
+  void resume(const Reply& reply);
+  void send(const BackupProcess::Step& step, unsigned attempts);
+  void end_attempt(const backup::JobOutcome& outcome);
+  void report(MachineId node, const client::BackupJob& job, const backup::JobOutcome& outcome);
+  void check_verdicts(const Attempt& attempt, const backup::JobOutcome& outcome);
+  bool restores(std::uint64_t run, const std::string& tag);
 
   Context& context_;
   Cluster& site_;
   ScheduleChecker& checker_;
-  std::vector<Process> processes_;
-  std::set<std::uint64_t> bucket_;
+  History& history_;
+  Inventory& inventory_;
+  const std::unique_ptr<BackupArchive> archive_;
+  std::vector<Queue> queues_;
+  std::optional<Attempt> attempt_;  // it has the archive's lock
+  std::map<std::uint64_t, Run> runs_;
   Time down_until_ = 0;
+  bool was_damaged_ = false, has_rot_ = false;
 };
 
 }  // namespace sd::sim::protection

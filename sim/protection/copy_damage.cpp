@@ -2,31 +2,32 @@
 
 #include <algorithm>
 
+#include "core/cluster/mirror_cuts.hpp"
 #include "sim/machines/node_machine.hpp"
 
 namespace sd::sim::protection {
 
-// Damage after a demotion would be a loss that no mirror can prevent.
+// Damage after a demotion would be a loss that no mirror can prevent. So would damage to the same block on both sides.
 void CopyDamage::begin() {
   if (!context_.plan.damage) return;
-  context_.during_faults(seconds(2), [this] {
-    for (std::size_t i = 0; i < sites_.size(); ++i)
-      if (sites_[i]->mirror() && sites_[1 - i]->mirror() && !sites_[i]->mirror()->sends() &&
-          sites_[1 - i]->mirror()->role == cluster::MirrorRole::primary)
-        strike(*sites_[i]);
+  context_.during_faults(seconds(1), [this] {
+    const auto is_primary = [](Cluster* site) { return site->mirror()->role == cluster::MirrorRole::primary; };
+    if (!sites_[0]->mirror() || !sites_[1]->mirror() || std::ranges::none_of(sites_, is_primary)) return;
+    const std::uint64_t side = context_.below(2);
+    strike(*sites_[side], (2 * side + context_.below(2)) * limits::block_size);
   });
 }
 
-void CopyDamage::strike(Cluster& site) {
+// In an entry whose data the other side has.
+void CopyDamage::strike(Cluster& site, std::uint64_t offset) {
   if (site.mirror()->vdis.members.empty()) return;
   std::vector<Vid> chain;
   const cluster::State& state = site.state();
-  const cluster::Vdi* copy = state.find(context_.any_of(site.mirror()->vdis.members).text);
-  for (const cluster::Vdi* each = state.find(copy->parent); each; each = state.find(each->parent))
-    chain.push_back(each->vid);
+  const std::string cut =
+      context_.any_of(site.mirror()->vdis.members).text + "@" + cluster::mirror_tag(site.mirror()->current);
+  for (const cluster::Vdi* each = state.find(cut); each; each = state.find(each->parent)) chain.push_back(each->vid);
   if (chain.empty()) return;
   const Oid object = Oid::data(context_.any_of(chain), 0);
-  const std::uint64_t offset = context_.below(3) * limits::block_size;
   bool struck = false;
   for (const auto& node : site.world.nodes)
     for (const FileId& file : node->disk.files())
@@ -34,7 +35,7 @@ void CopyDamage::strike(Cluster& site) {
   if (!struck) return;
   site.world.trace("faults", "object " + to_string(object) + " is damaged in all copies at " + std::to_string(offset));
   site.was_damaged = true;
-  context_.count(Count::copies_damaged);
+  context_.count(site.mirror()->sends() ? Count::originals_damaged : Count::copies_damaged);
 }
 
 std::string CopyDamage::waiting_for() {

@@ -1,4 +1,4 @@
-// Destroys blocks of the secondary's VDIs in all their copies, and waits until the mirror has repaired them.
+// Destroys blocks of either side's VDIs in all their copies, and waits until the mirror has repaired them.
 #pragma once
 #include <set>
 
@@ -13,11 +13,11 @@ class CopyDamage {
   std::string waiting_for();
 
  private:
-  void strike(Cluster& site);
+  void strike(Cluster& site, std::uint64_t offset);
 
   Context& context_;
   Clusters sites_;
-  std::set<std::string> readable_;  // the secondary's VDIs, since the faults ended
+  std::set<std::string> readable_;  // since the faults ended
 };
 
 }  // namespace sd::sim::protection

@@ -24,6 +24,9 @@
   X(backups_saved)                    \
   X(backups_failed)                   \
   X(backups_removed)                  \
+  X(backups_restored)                 \
+  X(archive_files_damaged)            \
+  X(backups_found_damaged)            \
   X(deletions_restored)               \
   X(rollbacks_restored)               \
   X(trash_items_expired)              \
@@ -40,6 +43,7 @@
   X(mirror_member_changes)            \
   X(copies_seeded)                    \
   X(copies_damaged)                   \
+  X(originals_damaged)                \
   X(lag_findings)                     \
   X(planned_switch_overs)             \
   X(forced_promotions)                \

@@ -131,7 +131,8 @@ void MirrorChecker::check_lag(const Transition& change, const Side& side) {
 void MirrorChecker::check_bytes(const cluster::Mirror& before, const Side& side) {
   const cluster::MirrorManifest& manifest = before.transfer.manifest;
   if (manifest.base == 0 && before.current != 0) side.site->fail("a transfer is not incremental");
-  if (side.disturbed || side.site->was_damaged || manifest.base == 0) return;
+  const bool repairs = sides_[0].site->was_damaged || sides_[1].site->was_damaged;
+  if (side.disturbed || repairs || manifest.base == 0) return;
   std::uint64_t changed = 0;
   for (const cluster::MirroredVdi& vdi : manifest.vdis) {
     const bool joined = context_.plan.member_changes && vdi.name == context_.plan.mirrored.back() && !vdi.incremental;

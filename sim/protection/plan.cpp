@@ -33,6 +33,7 @@ constexpr Switch switches[] = {
     {"forced_promotions", &Plan::forced_promotions, 35},
     {"clones", &Plan::clones, 30},
     {"damage", &Plan::damage, 20},
+    {"archive_damage", &Plan::archive_damage, 50},
 };
 
 Config draw_cluster(Decisions& decisions) {

@@ -33,7 +33,8 @@ struct Plan {
   bool schedules = false, backups = false, switch_overs = false, forced_promotions = false;
   bool clones = false;  // the other mirrored VDIs begin as clones of the first
   bool damage = false;  // see CopyDamage
-  bool acls = false;    // nodes then have keys, which makes every client an admin
+  bool archive_damage = false;
+  bool acls = false;  // nodes then have keys, which makes every client an admin
   std::uint32_t trash_keep_s = 0, mirror_every_s = 0, verify_every_s = 0;
   std::uint64_t mirror_rate = 0;  // bytes per second; 0: no limit
 

@@ -20,13 +20,13 @@ namespace {
 
 // A cluster with its users and checkers.
 struct Datacenter {
-  Datacenter(Context& context, History& history, std::size_t number)
+  Datacenter(Context& context, History& history, std::size_t number, const MakeArchive& make_archive)
       : site(context, number),
         inventory(context, site, history),
         auditor(context, site, history, inventory),
         schedules(context, site),
         trash(context, site),
-        backups(context, site, schedules),
+        backups(context, site, schedules, history, inventory, make_archive()),
         admin(context, site) {
     writers.emplace_back(context, site, history, inventory, context.plan.mirrored);
     if (context.one_in(3)) writers.emplace_back(context, site, history, inventory, context.plan.mirrored);
@@ -46,7 +46,8 @@ struct Datacenter {
 
 class TwoClusters {
  public:
-  TwoClusters(std::uint64_t seed, TraceSink* sink) : context_(seed, sink) {}
+  TwoClusters(std::uint64_t seed, const MakeArchive& make_archive, TraceSink* sink)
+      : context_(seed, sink), a_(context_, history_, 0, make_archive), b_(context_, history_, 1, make_archive) {}
 
   Report run(bool remember_hashes) {
     for (Cluster* site : sites_)
@@ -133,6 +134,7 @@ class TwoClusters {
     });
     await([this] { return damage_.waiting_for(); });
     await_both([](Datacenter& each) { return each.schedules.waiting_for(); });
+    await_both([](Datacenter& each) { return each.backups.waiting_for(); });
     await_both([](Datacenter& each) { return each.trash.waiting_for(); });
     for (Datacenter* each : {&a_, &b_}) each->auditor.read_everything();
     await_both([](Datacenter& each) { return each.auditor.waiting_for(); });
@@ -179,7 +181,7 @@ class TwoClusters {
 
   Context context_;
   History history_{context_};
-  Datacenter a_{context_, history_, 0}, b_{context_, history_, 1};
+  Datacenter a_, b_;
   Clusters sites_{&a_.site, &b_.site};
   MirrorChecker checker_{context_, history_, sites_, {&a_.inventory, &b_.inventory}};
   MirrorLink from_a_{context_, sites_, 0, checker_}, from_b_{context_, sites_, 1, checker_};
@@ -189,11 +191,11 @@ class TwoClusters {
 
 }  // namespace
 
-Report run_seed(std::uint64_t seed, TraceSink* sink, bool remember_hashes) {
+Report run_seed(std::uint64_t seed, const MakeArchive& make_archive, TraceSink* sink, bool remember_hashes) {
 #ifdef SD_SIM_BUGS
   probes_reached = 0;
 #endif
-  return TwoClusters(seed, sink).run(remember_hashes);
+  return TwoClusters(seed, make_archive, sink).run(remember_hashes);
 }
 
 std::string plan_text(std::uint64_t seed) { return to_text(Context(seed, nullptr).plan); }

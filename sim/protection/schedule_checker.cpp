@@ -52,10 +52,7 @@ void ScheduleChecker::on_transition(const Transition& change) {
     Record& record = records_[set->name.text];
     if (std::exchange(record.settings, *set).policy.paused || !set->update) restart(record);
   }
-  if (const auto* finish = change.did<cluster::FinishBackup>(); finish && finish->error.empty() && !finish->removal)
-    for (const cluster::ScheduleRun& known : change.before.schedules.at(finish->schedule.text).runs)
-      if (known.id == finish->run && known.stage == cluster::ScheduleRun::Stage::pending)
-        std::ranges::find(records_.at(finish->schedule.text).runs, known.id, &Run::index)->saved = true;
+  if (const auto* finish = change.did<cluster::FinishBackup>(); finish && !finish->removal) on_report(change, *finish);
   std::erase_if(records_, [&](const auto& each) { return !change.after.schedules.contains(each.first); });
   for (auto& [name, record] : records_) {
     const auto* restore = change.did<cluster::RestoreFromTrash>();
@@ -66,6 +63,20 @@ void ScheduleChecker::on_transition(const Transition& change) {
   }
   for (const cluster::Vdi* vdi : change.gone)
     if (vdi->is_snapshot()) check_deletion(change, *vdi);
+}
+
+void ScheduleChecker::on_report(const Transition& change, const cluster::FinishBackup& finish) {
+  const auto& known = change.before.schedules.at(finish.schedule.text).runs;
+  const auto at = std::ranges::find(known, finish.run, &cluster::ScheduleRun::id);
+  if (at == known.end() || at->stage != cluster::ScheduleRun::Stage::pending) return;
+  Record& record = records_.at(finish.schedule.text);
+  Run& run = *std::ranges::find(record.runs, finish.run, &Run::index);
+  run.saved = finish.error.empty();
+  const bool next_is_due = record.period_of(change.wall_s) != record.period ||
+                           context_.now >= record.last_at + seconds(record.settings.every_s);
+  if (finish.unreadable && next_is_due) run.may_go = true;
+  for (const auto& [index, damage] : finish.verdicts)
+    std::ranges::find(record.runs, index, &Run::index)->damaged = !damage.text.empty();
 }
 
 void ScheduleChecker::check_run(const Transition& change, const std::string& name, Record& record) {
@@ -110,7 +121,8 @@ void ScheduleChecker::apply_retention(const Identities& entries, Record& record)
     if (newer >= keep && !run.hourly && context_.now >= run.at + seconds(keep * record.settings.every_s))
       run.may_go = true;
     if (record.is_backup() && !run.saved && !all_usable(entries, run.snapshots, false)) run.may_go = true;
-    if (record.is_backup() ? run.saved && !run.removed : all_usable(entries, run.snapshots, true)) ++newer;
+    if (record.is_backup() ? run.saved && !run.removed && !run.damaged : all_usable(entries, run.snapshots, true))
+      ++newer;
   }
 }
 
@@ -128,11 +140,14 @@ void ScheduleChecker::check_deletion(const Transition& change, const cluster::Vd
   site_.fail(snapshot.full_name() + " is deleted, but no schedule made it and nobody asked for that");
 }
 
+void ScheduleChecker::check_removal(const std::string& schedule, std::uint64_t index) {
+  if (records_.contains(schedule) && !std::ranges::find(records_.at(schedule).runs, index, &Run::index)->may_go)
+    site_.fail("backup " + std::to_string(index) + " is removed before newer ones replace it");
+}
+
 void ScheduleChecker::on_backup_removed(const std::string& schedule, std::uint64_t index) {
   if (!records_.contains(schedule)) return;
-  Run& run = *std::ranges::find(records_.at(schedule).runs, index, &Run::index);
-  if (!run.may_go) site_.fail("backup " + std::to_string(index) + " is removed before newer ones replace it");
-  run.removed = true;
+  std::ranges::find(records_.at(schedule).runs, index, &Run::index)->removed = true;
   context_.count(Count::backups_removed);
 }
 

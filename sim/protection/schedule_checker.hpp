@@ -16,6 +16,7 @@ namespace sd::sim::protection {
 class ScheduleChecker {
  public:
   ScheduleChecker(Context& context, Cluster& site);
+  void check_removal(const std::string& schedule, std::uint64_t run);
   void on_backup_removed(const std::string& schedule, std::uint64_t run);
   std::string waiting_for() const;
 
@@ -25,7 +26,7 @@ class ScheduleChecker {
     Time at = 0;
     std::set<std::uint64_t> snapshots;  // identities
     bool hourly = false, after_faults = false;
-    bool saved = false, removed = false;  // of a backup
+    bool saved = false, removed = false, damaged = false;  // of a backup
     bool may_go = false;
   };
   struct Record {
@@ -37,6 +38,7 @@ class ScheduleChecker {
     std::uint64_t period_of(std::uint64_t wall_s) const;
   };
   void on_transition(const Transition& change);
+  void on_report(const Transition& change, const cluster::FinishBackup& finish);
   void check_run(const Transition& change, const std::string& name, Record& record);
   void apply_retention(const Identities& entries, Record& record) const;
   void check_deletion(const Transition& change, const cluster::Vdi& snapshot);

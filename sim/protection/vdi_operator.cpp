@@ -162,6 +162,7 @@ void VdiOperator::schedule(const std::string& name, const std::string& destinati
   }
   client::ScheduleSet set{.name = name, .every_s = 1 + below(3), .destination = destination};
   set.offset_s = below(set.every_s);
+  if (!destination.empty() && context_.one_in(2)) set.verify_every_s = 2 + below(20);
   set.keep = {1 + below(2), below(4) == 0 ? 2u : 0u};
   if (site_.state().groups.empty() || context_.one_in(3))
     set.vdi = any_vdi();

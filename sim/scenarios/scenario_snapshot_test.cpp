@@ -3,6 +3,7 @@
 
 #include "core/base/sim_bug_list.hpp"
 #include "sim/scenarios/scenario.hpp"
+#include "sim/with_bug_test.hpp"
 
 namespace sd::sim {
 namespace scenario_snapshot_test {
@@ -319,6 +320,37 @@ TEST(PlantedBugs, ShowInSnapshots) {
   }
 }
 #endif
+
+// While the owner is away, a snapshot is released, and the VDI's next entry gets its number.
+std::string reuse_a_number_behind_the_owner() {
+  Scenario s({.nodes = 4, .copies = 2, .gateways = 1, .objects = 1, .limits = {.snapshot_threshold = 4}});
+  EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", "base"}, 0), "");
+  const Vid first = s.state(0).find("vol0")->vid;
+  for (const char* tag : {"a", "b"}) {
+    EXPECT_EQ(s.write(3, 0, 8), Scenario::Answer::ok);
+    EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", tag}, 0), "");
+  }
+  EXPECT_EQ(s.owner(), 3u);
+  s.reject({3}, {0, 1, 2});
+  EXPECT_TRUE(s.until([&] { return !s.state(0).is_up(s.status(3).id); }));
+  EXPECT_EQ(s.order(client::VdiDelete{"vol0@a"}, 0), "");
+  EXPECT_TRUE(s.until([&] { return !s.state(0).find(first); }));
+  EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", "c"}, 0), "");
+  EXPECT_EQ(s.state(0).find("vol0")->vid, first);
+  EXPECT_EQ(s.state(0).find("vol0")->owner, s.status(3).id);
+  // So that it gets all that in one snapshot of the log.
+  for (int i = 0; i < 8; ++i) EXPECT_EQ(s.create_disk("other" + std::to_string(i), 0), "");
+  s.heal_network();
+  EXPECT_TRUE(s.until([&] { return s.serves(3); }));
+  return s.read(3, 0, 8) == Scenario::Answer::ok ? s.trouble() : "the read fails " + s.trouble();
+}
+
+TEST(SnapshotNumbers, AnOwnerThatCatchesUpDropsWhatItKnewOfAFormerEntry) {
+  EXPECT_EQ(reuse_a_number_behind_the_owner(), "");
+#ifdef SD_SIM_BUGS
+  EXPECT_NE(with_bug(SimBug::volume_outlives_entry, reuse_a_number_behind_the_owner), "");
+#endif
+}
 
 }  // namespace scenario_snapshot_test
 }  // namespace sd::sim

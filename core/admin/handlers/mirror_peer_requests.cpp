@@ -205,13 +205,27 @@ void MirrorRequests::on(const MirrorBlockDigests& request) {
   call_.io({IoRequest::Kind::read, staged->vid, staged->offset, staged->length, false, {}}, std::move(staged->waiting));
 }
 
+void MirrorRequests::on(const MirrorRead& request) {
+  auto staged = staged_object(call_, request.ticket, request.object, "read");
+  if (!staged) return;
+  if (request.length == 0 || request.length > limits::piece_size ||
+      std::uint64_t{request.offset} + request.length > staged->length)
+    return malformed();
+  staged->waiting.then = [](Call& call, const Payload& data) {
+    const std::string bytes(joined(data, call.pool()).text());
+    call.done(Data{bytes + mirror_digest(bytes)});
+  };
+  call_.io({IoRequest::Kind::read, staged->vid, staged->offset + request.offset, request.length, false, {}},
+           std::move(staged->waiting));
+}
+
 void MirrorRequests::on(const MirrorStored& request) {
   const auto staged = staged_object(call_, request.ticket, request.object, "list");
   if (!staged) return;
   const cluster::Vdi& vdi = *state().find(staged->vid);
   const std::uint64_t first = staged->offset / limits::object_size;
   if (request.count == 0 || request.count > vdi.objects() - first) return malformed();
-  reply_with_changes(call_, vdi, nullptr, first, first + request.count);
+  find_changes(call_, vdi, nullptr, first, first + request.count, reply_with_page);
 }
 
 void MirrorRequests::on(const MirrorFlush& request) {

@@ -5,8 +5,11 @@
 
 #include "core/admin/change_walk.hpp"
 #include "core/api/mirror_wire.hpp"
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/lineage.hpp"
 #include "core/cluster/mirror_cuts.hpp"
 #include "core/health/mirror_findings.hpp"
+#include "core/volume/substitute.hpp"
 
 namespace sd::client {
 
@@ -165,7 +168,34 @@ void MirrorRequests::on(const MirrorChanges& request) {
   if (!vdi->is_snapshot() || (base && !base->is_snapshot()) || request.first >= request.end ||
       request.end > vdi->objects())
     return malformed();
-  reply_with_changes(call_, *vdi, base, request.first, request.end);
+  find_changes(call_, *vdi, base, request.first, request.end, reply_with_page);
+}
+
+// The VDI may read a block from a later snapshot by now, and that one may be the damaged one.
+void MirrorRequests::on(const MirrorRefill& request) {
+  const cluster::Vdi* snapshot = call_.live(request.snapshot);
+  const cluster::Vdi* vdi = snapshot ? call_.live(snapshot->name) : nullptr;
+  if (!vdi || call_.refuses(cluster::level_objection(state(), repairs_level))) return;
+  if (!snapshot->is_snapshot() || total_size(request.data) != limits::piece_size ||
+      request.offset % limits::piece_size != 0)
+    return malformed();
+  if (request.offset >= vdi->size) return call_.done(Success{});
+  const auto offer = [offset = request.offset, vid = vdi->vid, what = "repair VDI " + quoted(vdi->name),
+                      substitute = Substitute{vdi->created_index, request.blocks, joined(request.data, call_.pool())}](
+                         Call& call, const ChangePage& page) {
+    Substitute unchanged = substitute;
+    for (const ChangedObject& object : page.objects) {
+      const Blocks changed = (unpack_blocks(object.in_cut) | unpack_blocks(object.in_base)) >>
+                             offset % limits::object_size / limits::block_size;
+      if (!SD_BUG(refill_past_snapshot))
+        unchanged.blocks &= ~static_cast<std::uint32_t>((changed & Blocks(UINT32_MAX)).to_ulong());
+    }
+    Waiting waiting;
+    waiting.what = what;
+    call.io({IoRequest::Kind::refill, vid, offset, 1, false, unchanged.encode(call.pool())}, std::move(waiting));
+  };
+  const std::uint64_t index = request.offset / limits::object_size;
+  find_changes(call_, *vdi, snapshot, index, index + 1, offer);
 }
 
 }  // namespace sd::client

@@ -16,6 +16,7 @@ class MirrorRequests {
   void on(const MirrorJobs&);
   void on(const MirrorReport& request);
   void on(const MirrorChanges& request);
+  void on(const MirrorRefill& request);
 
   // --- mirror_peer_requests.cpp
   void on(const MirrorHello& request);
@@ -31,6 +32,7 @@ class MirrorRequests {
   void on(const MirrorErase& request);
   void on(const MirrorSeed& request);
   void on(const MirrorBlockDigests& request);
+  void on(const MirrorRead& request);
 
  private:
   using Reply = std::function<void(Call&, const cluster::Mirror&)>;

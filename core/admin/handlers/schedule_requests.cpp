@@ -70,6 +70,7 @@ void ScheduleRequests::on(ReportBackup& request) {
   std::string error = request.error.substr(0, cluster::max_schedule_text);
   while (!bincode::valid_utf8(error)) error.pop_back();
   cluster::FinishBackup finish{{request.schedule}, request.run, request.removal, std::move(error)};
+  finish.unreadable = request.unreadable && call_.backend.state().level >= repairs_level;
   for (const SavedRun& verdict : request.verdicts) {
     if (verdict.damage.size() > limits::max_vdi_name || finish.verdicts.size() == finish.max_verdicts)
       return call_.unsupported("so long a report");

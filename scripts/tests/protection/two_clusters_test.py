@@ -85,7 +85,24 @@ def test_a_damaged_copy_is_repaired(cluster, noticed_by):
     else:
         east.dog("mirror", "demote", "m")
         west.dog("mirror", "promote", "m")
+        west.dog("mirror", "sync", "m")
     assert read(west, "v") == read(east, "v") is not None
+
+
+def test_a_damaged_primary_is_repaired_and_keeps_later_writes(cluster):
+    east, west = start(cluster, "--store", "plain")
+    fill(east, "v")
+    mirror(east, west, "v")
+    expected = bytearray(read(west, "v"))
+    damage(east)
+    assert read(east, "v") is None
+    wait_until("the finding", lambda: "MIRROR_DAMAGED" in codes(east))
+    expected[8192:12288] = os.urandom(4096)
+    write(east, "v", 8192, bytes(expected[8192:12288]))
+    east.dog("mirror", "sync", "m")
+    assert read(east, "v") == read(west, "v") == expected
+    wait_until("the end of the finding",
+               lambda: east.dog("mirror", "sync", "m") and "MIRROR_DAMAGED" not in codes(east))
 
 
 def test_clones_share_their_template(cluster):
@@ -123,6 +140,7 @@ def test_a_mirror_with_the_previous_release_works_in_both_directions(cluster, mo
         write(source, "v", 5 << 20, os.urandom(4096))
         source.dog("mirror", "demote", "m")
         target.dog("mirror", "promote", "m")
+        target.dog("mirror", "sync", "m")  # its first transfer replaces the VDI, which would end a read
         assert read(target, "v") == read(source, "v") is not None
 
 
