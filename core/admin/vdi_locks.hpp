@@ -14,6 +14,7 @@ class VdiLocks {
 
  private:
   std::map<Vid, std::uint32_t> locks_;  // their types
+  std::uint64_t checked_at_ = 0;        // log index; an entry that was created later has only reused the number
 };
 
 }  // namespace sd::client

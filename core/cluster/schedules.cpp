@@ -109,7 +109,8 @@ Result perform(State& state, std::uint64_t index, const FinishBackup& finish) {
   const auto run = std::ranges::find(schedule.runs, finish.run, &ScheduleRun::id);
   if (run == schedule.runs.end() || run->stage != (finish.removal ? expired : pending)) return {};
   (finish.removal ? schedule.removal_error : schedule.error) = finish.error;
-  if (finish.unreadable && !finish.removal && schedule.times.due(state.clock) && !SD_BUG(backup_waits_for_ever)) {
+  if (finish.unreadable && !finish.removal && is_active(schedule) && schedule.times.due(state.clock) &&
+      !SD_BUG(backup_waits_for_ever)) {
     for (std::size_t tier = 0; tier < schedule.latest.size(); ++tier)
       if ((run->tiers >> tier & 1) != 0) schedule.latest[tier] = {};  // the next run takes its place there
     run->tiers = 0;

@@ -556,6 +556,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
   if (std::exchange(epoch_, state_.epoch()) != state_.epoch()) epoch_seen_at_ = now;
   forget_retries();
   jobs_.pass_barriers(false, out);
+  jobs_.forget_cuts();
   for (auto& [vid, volume] : volumes_) volume->on_state(now, out.volume);
   collect(now, out);
   jobs_.convert(now, out);

@@ -328,6 +328,38 @@ TEST(MirrorRepair, ASwitchOverJoinsWhatBothSidesHave) {
   EXPECT_TRUE(w.is_whole());
 }
 
+TEST(MirrorRepair, ASecondaryThatLosesWritesMeanwhileGivesNothingBack) {
+  Paired w;
+  w.lose_and_notice(w.a, 0);
+  w.network = [&](std::uint32_t number) {
+    if (number == MirrorRead::number) w.b.log.mirrors.by_name.at("m").damage.anywhere = true;
+    return Fate::served;
+  };
+  w.sync(w.a);
+  EXPECT_FALSE(w.a.is_readable("x"));
+}
+
+TEST(MirrorRepair, AWrongBlockOfTheSecondaryIsPatchedBesideALostOneOfThePrimary) {
+  World w(object);
+  for (const std::uint64_t offset : {std::uint64_t{0}, object / 2}) w.write(w.a, "x", offset);
+  w.pair();
+  w.a.lose_block("x", 0);
+  w.b.written[w.b.log.find("x")->parent][object / 2][9] = '!';
+  EXPECT_EQ(w.a.ask(MirrorSync{"m", false, true}), "");
+  w.run();
+  EXPECT_TRUE(w.in_sync() && w.a.is_readable("x"));
+}
+
+TEST(MirrorRepair, AShrinkIsSentBesideABlockThatBothSidesHaveLost) {
+  Paired w;
+  w.lose_and_notice(w.a, 0);
+  w.lose_and_notice(w.b, 0);
+  EXPECT_EQ(w.a.ask(VdiShrink{"x", 2 * block}), "");
+  EXPECT_EQ(w.a.ask(VdiResize{"x", 3 * object}), "");
+  w.sync(w.a);
+  EXPECT_TRUE(w.in_sync());
+}
+
 TEST(MirrorRepair, TheFindingOfAPrimaryEndsWhenTheGuestOverwritesTheBlock) {
   Paired w;
   w.lose_and_notice(w.a, 0);

@@ -101,7 +101,8 @@ void Transfer::begin(const Task& task) {
     ++reading.pending;
     writes_.push_back({Step::block_digests, client::MirrorBlockDigests{ticket_, work.object}, work.object});
   }
-  if (reading.pending > 0) reading_.emplace(work.object, std::move(reading));
+  if (reading.pending == 0) return queue_writes(reading);
+  reading_.emplace(work.object, std::move(reading));
 }
 
 std::string Transfer::on_step_done(std::uint64_t object) {
@@ -128,11 +129,9 @@ std::string Transfer::on_step_done(std::uint64_t object) {
   return why;
 }
 
-// A patch follows a wrong digest, so the target's object cannot be trusted.
 bool Transfer::may_refill(const Reading& reading) const {
   const auto& [work, method, is_retry] = reading.task;
-  return by_blocks_ && !reading.refill && !work.doubtful && method != Method::blocks && method != Method::patch &&
-         !SD_BUG(mirror_never_refills);
+  return by_blocks_ && !reading.refill && !work.doubtful && method != Method::blocks && !SD_BUG(mirror_never_refills);
 }
 
 std::string Transfer::on_refill_reply(const Subject& subject, std::string_view bytes) {

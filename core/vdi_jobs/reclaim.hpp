@@ -41,6 +41,7 @@ class Reclaim {
   void on_answer(Time now, std::uint64_t number, Status status, const Payload& payload, Effects& out);
   // Nothing was left to give back when it looked last, and it need not look again before long.
   bool rests() const { return stage_ == Stage::resting && passes_ > 0; }
+  bool is_of(const cluster::Vdi& hidden) const { return hidden.created_index == created_index_; }
 
  private:
   enum class Stage : std::uint8_t { resting, listing, asking, filling, flushing, dropping, releasing, by_blocks };

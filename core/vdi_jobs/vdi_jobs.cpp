@@ -101,10 +101,7 @@ void VdiJobs::on_done(Time now, IoDone&& done, GatewayEffects& out) {
   }
 }
 
-void VdiJobs::forget_ended(Time now, GatewayEffects& out) {
-  end_handovers(now, out);
-  forget_cuts();
-}
+void VdiJobs::forget_ended(Time now, GatewayEffects& out) { end_handovers(now, out); }
 
 Time VdiJobs::next_deadline(Time next_poll) const {
   const bool polls = !state_.hidden().empty() || !state_.converting().empty() || !state_.barriers.empty();

@@ -73,6 +73,7 @@ class VdiJobs {
   void pass_barriers(bool again, GatewayEffects& out);
   void convert(Time now, GatewayEffects& out);
   void forget_ended(Time now, GatewayEffects& out);
+  void forget_cuts();  // but this one together with the first
   void tick(Time now, GatewayEffects& out);
   void poll(Time now, GatewayEffects& out);  // a few times a second
   Time next_deadline(Time next_poll) const;
@@ -126,7 +127,6 @@ class VdiJobs {
   void carry(Time now, Conversion& conversion, GatewayEffects& out);
   bool takes_reserve(const Errand& errand) const;
   bool is_adopter(Vid vid) const;
-  void forget_cuts();
   void flush_for(Time now, Errand errand, GatewayEffects& out);
   void reclaim(Time now, GatewayEffects& out);
   void carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out);

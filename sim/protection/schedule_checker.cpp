@@ -74,7 +74,7 @@ void ScheduleChecker::on_report(const Transition& change, const cluster::FinishB
   run.saved = finish.error.empty();
   const bool next_is_due = record.period_of(change.wall_s) != record.period ||
                            context_.now >= record.last_at + seconds(record.settings.every_s);
-  if (finish.unreadable && next_is_due) run.may_go = true;
+  if (finish.unreadable && next_is_due && !record.settings.policy.paused) run.may_go = true;
   for (const auto& [index, damage] : finish.verdicts)
     std::ranges::find(record.runs, index, &Run::index)->damaged = !damage.text.empty();
 }

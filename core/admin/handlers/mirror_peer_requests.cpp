@@ -211,6 +211,9 @@ void MirrorRequests::on(const MirrorRead& request) {
   if (request.length == 0 || request.length > limits::piece_size ||
       std::uint64_t{request.offset} + request.length > staged->length)
     return malformed();
+  if (const cluster::Mirror& mirror = *mirror_with_ticket(call_, request.ticket);
+      mirror.damage.anywhere || mirror.checking.anywhere)
+    return call_.fail(SdError::eio, "the copy may have lost writes");
   staged->waiting.then = [](Call& call, const Payload& data) {
     const std::string bytes(joined(data, call.pool()).text());
     call.done(Data{bytes + mirror_digest(bytes)});
