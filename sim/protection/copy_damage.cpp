@@ -14,6 +14,7 @@ void CopyDamage::begin() {
     const auto is_primary = [](Cluster* site) { return site->mirror()->role == cluster::MirrorRole::primary; };
     if (!sites_[0]->mirror() || !sites_[1]->mirror() || std::ranges::none_of(sites_, is_primary)) return;
     const std::uint64_t side = context_.below(2);
+    if (context_.plan.conversions && sites_[side]->mirror()->sends()) return;  // see docs/design/mirror.md
     strike(*sites_[side], (2 * side + context_.below(2)) * limits::block_size);
   });
 }
