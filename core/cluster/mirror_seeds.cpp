@@ -1,6 +1,7 @@
 // Clones share their template on the secondary too: the first copy of a VDI starts from the copy of a relative. That
 // choice only saves space and traffic, because the transfer compares all of the VDI.
 #include <algorithm>
+#include <iterator>
 #include <map>
 
 #include "core/cluster/mirror_cuts.hpp"
@@ -16,8 +17,8 @@ using Forks = std::map<Vid, std::size_t>;
 
 bool is_fork(const State& state, Vid vid) {
   const auto& children = state.lookup.children;
-  auto child = children.lower_bound({vid, 0});
-  return child != children.end() && ++child != children.end() && child->first == vid;
+  const auto second = std::ranges::next(children.lower_bound({vid, 0}), 1, children.end());
+  return second != children.end() && second->first == vid;
 }
 
 Forks forks_above(const State& state, const Vdi* snapshot) {

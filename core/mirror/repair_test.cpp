@@ -94,8 +94,8 @@ bool refills_no_changed_block() {
   Paired w;
   w.write(w.a, "x", block);
   w.lose_and_notice(w.a, 0);
-  w.a.on_io = [&](const IoRequest& request) {
-    if (request.kind == IoRequest::Kind::read && request.length == limits::piece_size) w.a.lose_block("x", block);
+  w.a.on_io = [&](const client::IoRequest& request) {
+    if (request.kind == client::IoRequest::Kind::read && request.length == limits::piece_size) w.a.lose_block("x", block);
   };
   w.network = [](std::uint32_t number) { return number == MirrorCheckedWrite::number ? Fate::delayed : Fate::served; };
   const auto image = w.a.image("x");
@@ -153,8 +153,8 @@ bool finds_blocks_that_move() {
   const Vid deleted = w.a.log.find("x@s")->vid, cut = w.a.log.find("x")->vid;
   EXPECT_EQ(w.a.ask(VdiDelete{"x@s"}), "");
   unsigned asked = 0;
-  w.a.on_io = [&](const IoRequest& request) {
-    if (request.kind == IoRequest::Kind::pages && ++asked == 2) w.a.written[cut].merge(w.a.written[deleted]);
+  w.a.on_io = [&](const client::IoRequest& request) {
+    if (request.kind == client::IoRequest::Kind::pages && ++asked == 2) w.a.written[cut].merge(w.a.written[deleted]);
   };
   w.sync(w.a);
   return w.in_sync();
