@@ -1,4 +1,4 @@
-// The files that dog reads: backups, the descriptions and pages of `dog cluster snapshot`, and image headers. Each
+// The files that dog reads: backups, the descriptions, pages and patches of `dog cluster snapshot`, and image headers. Each
 // is accepted or refused with a CommandError, on a stack as small as a fiber's.
 //
 // Input: a byte that chooses the parser, then its text. With the high bit of that byte set, the first byte of the text
@@ -63,6 +63,15 @@ void parse(unsigned parser, const std::string& text) {
       SavedDisk disk;
       disk.size = 100 * object_size;
       for (const SavedObject& each : parse_page(text, disk, 0)) require(each.index < 100);
+      break;
+    }
+    case 7: {
+      const ContentHash name = patch_name({}, {});
+      const std::string file = patch_file(name, {.frame = packed(text)});
+      std::string object;
+      require(parse_content_file(text).frame.size() <= text.size());
+      apply_patch(read_patch(name, parse_content_file(file)), object);
+      require(object.size() <= object_size);
       break;
     }
     default: require(!detect_format(text, text).name.empty()); require(size_by_layout(text) <= limits::max_vdi_size);

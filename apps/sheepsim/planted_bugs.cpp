@@ -159,7 +159,8 @@ constexpr SimBug of_protection[] = {
     SimBug::trash_ignores_protection, SimBug::backup_counts_unsaved, SimBug::mirror_target_writable,
     SimBug::mirror_commits_early, SimBug::mirror_skips_digest, SimBug::mirror_unflushed_progress,
     SimBug::mirror_loses_last_writes, SimBug::mirror_merges_primaries, SimBug::mirror_sends_everything,
-    SimBug::mirror_never_refills, SimBug::backup_trusts_listing, SimBug::backup_waits_for_ever};
+    SimBug::mirror_never_refills, SimBug::backup_trusts_listing, SimBug::backup_waits_for_ever,
+    SimBug::backup_ignores_trims};
 // clang-format on
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.

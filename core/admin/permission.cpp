@@ -19,9 +19,11 @@ Need need_of(const SdRequest& request) {
     Need need;
     if constexpr (only_observes<T> || requires { T::observes; }) need.operation = access::Operation::observe;
     if constexpr (requires { T::from_peer; }) need.operation = access::Operation::mirror;
-    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiDetails>) need.use = access::Use::read;
+    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiDetails, GetMinCopies>)
+      need.use = access::Use::read;
     if constexpr (among<T, VdiWrite, VdiDiscard>) need.use = access::Use::write;
-    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiDetails, VdiWrite, VdiDiscard>)
+    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiDetails, GetMinCopies, VdiWrite,
+                        VdiDiscard>)
       need.disk = &body.name;
     if constexpr (std::is_same_v<T, VdiList>)
       if (body.with_status) need.disk = nullptr;  // the status tells about other nodes

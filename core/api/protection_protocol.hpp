@@ -220,11 +220,12 @@ struct ScheduleEntry {
   std::string obstacle;  // why a run that is due cannot start
   std::string error;     // of the last backup job
   std::vector<ScheduleRunEntry> runs;
-  std::uint64_t damaged = 0;  // backups
+  std::uint64_t damaged = 0;                // backups
+  std::vector<std::string> uncovered = {};  // the first of cluster::replacements_outside
   static void fields(auto& s, auto&& f) {
     f(s.settings, s.next_s, s.last_success_s, s.kept, s.missed, s.missed_in_all, s.obstacle, s.error, s.runs);
   }
-  static void tagged_fields(auto& s, auto& f) { f.at(10)(s.damaged); }
+  static void tagged_fields(auto& s, auto& f) { f.at(10)(s.damaged, s.uncovered); }
 };
 struct SchedulePage {
   std::vector<ScheduleEntry> entries;

@@ -97,7 +97,8 @@ inline constexpr Level parts_level = 5;
 inline constexpr Level rebuild_level = 5;
 // Mirrors and schedules verify their copies, and mirrors send by blocks: docs/design/mirror.md.
 inline constexpr Level repairs_level = 5;
-// A failback keeps unsent VDIs, a protected VDI never shrinks, and an extra run of a schedule is kept.
+// A failback keeps unsent VDIs, a protected VDI never shrinks, an extra run of a schedule is kept, and a group
+// remembers its members' former names.
 inline constexpr Level keeping_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do

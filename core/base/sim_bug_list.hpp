@@ -246,6 +246,7 @@
   X(backup_counts_unsaved, "retention counts a backup that is not yet saved")                                         \
   X(backup_waits_for_ever, "an unreadable snapshot blocks all later backups")                                         \
   X(backup_trusts_listing, "a backup takes over files that the archive has lost")                                     \
+  X(backup_ignores_trims, "a backup keeps the blocks that were trimmed since the previous one")                       \
   X(mirror_target_writable, "a read-only VDI accepts writes")                                                         \
   X(mirror_commits_early, "the target switches to a snapshot that it has not received in full")                       \
   X(mirror_skips_digest, "transferred data are not verified")                                                         \

@@ -57,6 +57,13 @@ std::vector<const Vdi*> members_of(const State& state, const Group& group) {
   return found;
 }
 
+std::vector<std::string> replacements_outside(const State& state, const Group& group) {
+  std::vector<std::string> found;
+  for (const VdiName& name : group.former_names)
+    if (state.find(name.text)) found.push_back(name.text);
+  return found;
+}
+
 Objection objection(const State& state, const EditGroup& edit) {
   using enum EditGroup::Action;
   if (Objection no = level_objection(state)) return no;
@@ -81,7 +88,8 @@ Objection objection(const State& state, const EditGroup& edit) {
   for (const auto& [member] : edit.group.members) {
     if (!valid_name(member) || !state.find(member)) return no_such_vdi(member);
     if (Objection no = hidden_name_objection(member); no && edit.action != remove) return no;
-    if (edit.action == remove && members.erase(member) == 0)
+    if (edit.action == remove && members.erase(member) == 0 &&
+        std::ranges::count(state.groups.at(name).former_names, member, &VdiName::text) == 0)
       return {Status::invalid, "VDI " + in_quotes(member) + " is not in the group"};
     if (edit.action != remove && !members.insert(member).second)
       return {Status::invalid, "VDI " + in_quotes(member) + " is already in the group"};
@@ -98,6 +106,7 @@ Result perform(State& state, std::uint64_t, const EditGroup& edit) {
   Group& group = state.groups[edit.group.name];
   group.name = edit.group.name;
   for (const VdiName& member : edit.group.members) {
+    std::erase(group.former_names, member);
     if (edit.action == EditGroup::Action::remove)
       std::erase(group.members, member);
     else

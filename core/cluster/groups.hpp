@@ -15,11 +15,13 @@ inline constexpr std::size_t max_group_members = 64;  // their names fit into on
 
 struct Group {
   std::string name;
-  std::vector<VdiName> members = {};  // they follow renames, also into the trash and back
+  std::vector<VdiName> members = {};       // they follow renames, also into the trash and back
+  std::vector<VdiName> former_names = {};  // of members that were deleted or renamed; the latest last
   static void fields(auto& g, auto& f) {
     f.text(g.name, limits::max_vdi_name);
     f.list(g.members, max_group_members);
   }
+  static void tagged_fields(auto& g, auto& f) { f.at(3).list(g.former_names, max_group_members); }
 };
 
 // New writes to a VDI wait for these nodes. Each owns a VDI of the same cut, and may not have applied the cut yet.
@@ -86,6 +88,8 @@ Objection objection(const State& state, const CloneGroup& clone);
 
 // Without those in the trash.
 std::vector<const Vdi*> members_of(const State& state, const Group& group);
+// The VDIs outside the group that have taken a former name of a member, as a restored one does.
+std::vector<std::string> replacements_outside(const State& state, const Group& group);
 // Whether the VDI's owner must hold its writes back.
 bool waits_at_barrier(const State& state, const Vdi& vdi);
 // The last cut that the node has yet to confirm; 0: none.

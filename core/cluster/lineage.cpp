@@ -116,6 +116,9 @@ void rename_references(State& state, const std::string& from, const std::string&
     if (at == group.members.end()) continue;
     at->text = to;
     if (to.empty() || std::ranges::count(group.members, to, &VdiName::text) > 1) group.members.erase(at);
+    if (state.level >= keeping_level && !from.starts_with('.')) group.former_names.push_back({from});
+    std::erase(group.former_names, VdiName{to});
+    if (group.former_names.size() > max_group_members) group.former_names.erase(group.former_names.begin());
   }
   if (to.empty()) std::erase_if(state.schedules, [&](const auto& each) { return each.second.policy.vdi == from; });
   for (auto& [name, schedule] : state.schedules)

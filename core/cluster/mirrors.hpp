@@ -22,6 +22,8 @@ inline constexpr std::uint32_t default_verify_every_s = 30 * 86'400, max_verify_
 inline constexpr std::string_view mirror_prefix = ".mirror/";
 inline std::string mirror_tag(std::uint64_t serial) { return std::string(mirror_prefix) + std::to_string(serial); }
 inline bool is_staging(const Vdi& vdi) { return vdi.name.starts_with(mirror_prefix); }
+// Whether the entry receives a transfer that must leave the last free space to guests (core/space/fullness.hpp).
+bool spares_reserve(const State& state, Vid vid);
 
 enum class MirrorRole : std::uint8_t {
   primary,    // writable; sends

@@ -40,6 +40,20 @@ TEST_F(Schedules, AnExtraRunIsKeptAsLongAsTheShortestTierKeepsRuns) {
   EXPECT_FALSE(has(second));
 }
 
+TEST_F(Schedules, AGroupNoticesAVdiThatTakesTheNameOfAMember) {
+  using enum EditGroup::Action;
+  const auto outside = [&] { return replacements_outside(state, state.groups.at("g")); };
+  ASSERT_EQ(run(EditGroup{create, {"g", {{"a"}}}}), Status::ok);
+  ASSERT_EQ(run(RenameVdi{id("a"), "old"}), Status::ok);
+  ASSERT_EQ(run(RenameVdi{id("old"), "a"}), Status::ok);
+  EXPECT_TRUE(outside().empty());
+  ASSERT_EQ(run(RenameVdi{id("a"), "old"}), Status::ok);
+  ASSERT_EQ(run(RenameVdi{id("b"), "a"}), Status::ok);
+  EXPECT_EQ(outside(), std::vector<std::string>{"a"});
+  ASSERT_EQ(run(EditGroup{remove, {"g", {{"a"}}}}), Status::ok);
+  EXPECT_TRUE(outside().empty());
+}
+
 TEST_F(Schedules, ADamagedBackupReplacesNoOlderOne) {
   every_minute(2, "s3+http://h/b");
   for (std::size_t i = 0; i < 2; ++i) {

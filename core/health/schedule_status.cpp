@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/shell_command.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/time_text.hpp"
 
@@ -25,6 +26,14 @@ std::uint64_t damaged_runs(const cluster::Schedule& schedule) {
   return static_cast<std::uint64_t>(std::ranges::count_if(schedule.runs, is_damaged_backup));
 }
 
+std::vector<std::string> uncovered_vdis(const cluster::State& state, const cluster::Schedule& schedule) {
+  const auto group = state.groups.find(schedule.policy.group);
+  if (group == state.groups.end()) return {};
+  std::vector<std::string> vdis = replacements_outside(state, group->second);
+  vdis.resize(std::min<std::size_t>(vdis.size(), 4));  // bounds a page of schedules
+  return vdis;
+}
+
 }  // namespace
 
 ScheduleEntry describe_schedule(const cluster::State& state, const cluster::Schedule& schedule) {
@@ -41,6 +50,7 @@ ScheduleEntry describe_schedule(const cluster::State& state, const cluster::Sche
                     .paused = policy.paused,
                     .verify_every_s = policy.verify_every_s};
   entry.damaged = damaged_runs(schedule);
+  entry.uncovered = uncovered_vdis(state, schedule);
   for (const cluster::ScheduleRun& run : schedule.runs) {
     if (!cluster::is_restorable(state, run)) continue;
     ++entry.kept;
@@ -70,12 +80,21 @@ ScheduleRunEntry describe_run(const cluster::State& state, const cluster::Schedu
   return entry;
 }
 
+std::string uncovered_text(const ScheduleEntry& entry) {
+  if (entry.uncovered.empty()) return {};
+  const std::string &vdi = entry.uncovered.front(), &group = entry.settings.group;
+  return "does not cover VDI " + cluster::in_quotes(vdi) +
+         ", which has taken a member's name, and the runs with that name will expire; run `" +
+         shell_command("dog group add", {group, vdi}) + "`, or `" + shell_command("dog group remove", {group, vdi}) +
+         "` to leave it out";
+}
+
 void add_schedule_findings(const cluster::State& state, std::vector<Finding>& findings) {
   constexpr std::size_t max_of_a_kind = 8;
-  std::size_t late = 0, failed = 0, damaged = 0;
+  std::size_t late = 0, failed = 0, damaged = 0, incomplete = 0;
   for (const auto& [name, schedule] : state.schedules) {
     if (schedule.missed == 0 && schedule.error.empty() && schedule.removal_error.empty() &&
-        overdue_runs(state, schedule) == 0 && damaged_runs(schedule) == 0)
+        overdue_runs(state, schedule) == 0 && damaged_runs(schedule) == 0 && uncovered_vdis(state, schedule).empty())
       continue;
     const ScheduleEntry entry = describe_schedule(state, schedule);
     const std::string subject = "schedule " + cluster::in_quotes(name);
@@ -93,6 +112,8 @@ void add_schedule_findings(const cluster::State& state, std::vector<Finding>& fi
       add("BACKUP_DAMAGED", " has " + std::to_string(entry.damaged) +
                                 (entry.damaged == 1 ? " backup that is" : " backups that are") +
                                 " damaged or missing in the archive");
+    if (!entry.uncovered.empty() && ++incomplete <= max_of_a_kind)
+      findings.push_back({Severity::warning, "SCHEDULE_INCOMPLETE", subject + " " + uncovered_text(entry), {}, about});
     if (!entry.error.empty() && ++failed <= max_of_a_kind)
       add("BACKUP_FAILED", " cannot update its backups: " + entry.error);
   }

@@ -492,9 +492,18 @@ void Volume::finish_part(std::uint64_t id, std::uint32_t part, Status status, Pa
     finish_io(id);
 }
 
+// Its replicas have just replied, so their state is current. The retry overwrites the same blocks, and takes no space.
+bool Volume::takes_reserve(const Io& io) const {
+  if (nearly_full_.empty() || io.kind != IoRequest::Kind::write || io.status != Status::ok) return false;
+  const Oid oid = Oid::data(context_.vid, static_cast<std::uint32_t>(io.offset / limits::object_size));
+  return cluster::spares_reserve(context_.state, context_.vid) &&
+         std::ranges::any_of(context_.acting(oid), [&](NodeId id) { return contains(nearly_full_, id); });
+}
+
 void Volume::finish_io(std::uint64_t id) {
-  const Io& io = *requests_.find(id);
+  Io& io = *requests_.find(id);
   if (!io.internal) {
+    if (takes_reserve(io)) io.status = Status::no_space;
     const bool keep = worth_keeping(io);
     done_->push_back(requests_.take_answer(id));
     cached_.end(id, done_->back(), keep);

@@ -164,6 +164,7 @@ class Volume final : private replication::OpOwner,
   void on_synced(std::uint64_t io);
   void finish_part(std::uint64_t io, std::uint32_t part, Status status, Payload&& payload);
   void finish_io(std::uint64_t io);
+  bool takes_reserve(const volume_detail::Io& io) const;
   bool worth_keeping(const volume_detail::Io& io);
   void run_checks();
   void dispatch(replication::Op& op, NodeId from, peer::ObjectReply&& reply);

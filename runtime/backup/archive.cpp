@@ -10,9 +10,6 @@
 #include <utility>
 
 #include "core/base/add_bytes.hpp"
-#include "core/base/codec.hpp"
-#include "core/services/http/digest.hpp"
-#include "core/services/http/text.hpp"
 #include "runtime/backup/archive_directory.hpp"
 #include "runtime/backup/interruption.hpp"
 
@@ -22,36 +19,7 @@ namespace {
 
 using Hash = Content::Hash;
 
-// Skippable frames: with the hash of the base, for generation 1; with that and the generation.
-constexpr std::uint32_t skippable = 0x184D2A50, skippable_in_chain = skippable + 1;
-constexpr std::size_t max_head_bytes = 12 + sizeof(Hash);
 constexpr std::size_t max_chain = 2 + Content::max_deeper;
-
-ArchiveLoss damaged(const Hash& hash, std::string_view why) {
-  return ArchiveLoss(fmt::format("the archive is damaged: {} {}", hash_text(hash), why));
-}
-
-Hash hash_of(std::string_view bytes) {
-  const std::string digest = http::digest(http::Algorithm::sha256, bytes);
-  Hash hash;
-  std::ranges::copy(digest, hash.begin());
-  return hash;
-}
-
-std::string base_frame(const Hash& base, std::uint32_t generation) {
-  std::string head;
-  Writer writer(head);
-  writer.u32(generation == 1 ? skippable : skippable_in_chain);
-  writer.u32(sizeof(Hash) + (generation == 1 ? 0 : 4));
-  writer.raw({base.data(), base.size()});
-  if (generation != 1) writer.u32(generation);
-  return head;
-}
-
-// Every 16th difference spans the 16 before it, and every 256th all, which bounds a chain by max_chain.
-std::uint32_t base_generation(std::uint32_t generation) {
-  return generation % 256 == 0 ? 0 : generation - (generation % 16 == 0 ? 16 : 1);
-}
 
 void exclusive_or(std::string& bytes, std::string_view other) {
   const std::size_t both = std::min(bytes.size(), other.size());
@@ -61,9 +29,10 @@ void exclusive_or(std::string& bytes, std::string_view other) {
 }  // namespace
 
 std::vector<ContentKey> Content::files() const {
-  std::vector<ContentKey> keys = deeper;
+  std::vector<ContentKey> keys;
   for (const Hash& each : {hash, base})
     if (each != Hash{}) keys.push_back(key_of(each));
+  keys.insert(keys.end(), deeper.begin(), deeper.end());
   return keys;
 }
 
@@ -116,34 +85,28 @@ std::string Archive::read_file(const Hash& hash, std::size_t max_bytes) const {
   throw damaged(hash, "is missing");
 }
 
+// The hash of a difference covers its bases. The checksum of a patch does not, so the base is verified too.
+std::string Archive::resolve(const Hash& hash, std::size_t max_bytes, Chain& chain, bool verifies) const {
+  if (chain.size() == max_chain) throw damaged(hash, "is invalid");
+  const std::size_t most = std::max(max_bytes, max_base_bytes);
+  const std::string stored = read_file(hash, ContentFile::max_head_bytes + ZSTD_compressBound(most) + 1);
+  const ContentFile file = parse_content_file(stored);
+  chain.push_back({hash, file.generation, stored.size()});
+  std::string base = file.base == Hash{} ? "" : resolve(file.base, most, chain, verifies && file.is_patch());
+  if (file.is_patch()) {
+    apply_patch(read_patch(hash, file), base);
+    if (base.size() > max_bytes) throw damaged(hash, "is invalid");
+    return base;
+  }
+  std::string bytes = decompressed(hash, file, max_bytes);
+  exclusive_or(bytes, base);
+  if (verifies && hash_of(bytes) != hash) throw damaged(hash, "does not match its checksum");
+  return bytes;
+}
+
 Archive::Loaded Archive::load(const Hash& hash, std::size_t max_bytes) const {
   Loaded loaded;
-  std::size_t shared = SIZE_MAX;  // each difference applies as far as both its sides reach
-  for (Hash next = hash; next != Hash{};) {
-    const std::size_t most = loaded.chain.empty() ? max_bytes : std::max(max_bytes, max_base_bytes);
-    const std::string file = read_file(next, max_head_bytes + ZSTD_compressBound(most) + 1);
-    Link& link = loaded.chain.emplace_back(Link{std::exchange(next, {}), 0, file.size()});
-    std::string_view frame = file;
-    Reader head(frame);
-    if (const std::uint32_t magic = head.u32(); (magic | 1) == skippable_in_chain && frame.size() >= max_head_bytes) {
-      std::ranges::copy(frame.substr(8, sizeof(Hash)), next.begin());
-      head.bytes(4 + sizeof(Hash));
-      link.generation = magic == skippable ? 1 : std::max(head.u32(), 1u);
-      frame.remove_prefix(frame.size() - head.remaining());
-    }
-    const auto size = ZSTD_getFrameContentSize(frame.data(), frame.size());  // errors are large numbers
-    if (size > most || loaded.chain.size() > max_chain || (link.generation != 0 && next == Hash{}))
-      throw damaged(link.hash, "is invalid");
-    std::string bytes(size, '\0');
-    const std::size_t got = ZSTD_decompress(bytes.data(), bytes.size(), frame.data(), frame.size());
-    if (ZSTD_isError(got) != 0) throw damaged(link.hash, fmt::format("cannot be read: {}", ZSTD_getErrorName(got)));
-    shared = std::min(shared, got);
-    if (loaded.chain.size() == 1)
-      loaded.bytes = std::move(bytes);
-    else
-      exclusive_or(loaded.bytes, std::string_view(bytes).substr(0, shared));
-  }
-  if (hash_of(loaded.bytes) != hash) throw damaged(hash, "does not match its checksum");
+  loaded.bytes = resolve(hash, max_bytes, loaded.chain, true);
   remember(loaded.chain);
   return loaded;
 }
@@ -180,18 +143,24 @@ std::optional<Content> Archive::find(const Hash& hash, std::size_t max_bytes, bo
   return remember(*chain);
 }
 
+const Archive::Listed* Archive::find_listed(ContentKey key) const {
+  if (!listed_) return nullptr;
+  const auto at = std::ranges::lower_bound(*listed_, key, {}, &Listed::key);
+  return at != listed_->end() && at->key == key ? &*at : nullptr;
+}
+
 // Nothing if the listing does not show that it is intact.
 std::optional<Content> Archive::as_listed(Content content, const Scrutiny& scrutiny) const {
   std::uint64_t bytes = 0;
   for (const ContentKey key : content.files()) {
-    const auto at = std::ranges::lower_bound(*listed_, key, {}, &Listed::key);
-    if (at == listed_->end() || at->key != key || at->file.bytes == 0 || at->file.modified > scrutiny.saved_at)
-      return std::nullopt;
+    const Listed* at = find_listed(key);
+    if (!at || at->file.bytes == 0 || at->file.modified > scrutiny.saved_at) return std::nullopt;
     if (distrusted_.contains(key)) return std::nullopt;
     bytes += at->file.bytes;
   }
   const bool resized = content.stored_bytes != 0 && content.stored_bytes != bytes;
-  if (content.exists() && (resized || scrutiny.is_due(key_of(content.hash)))) return std::nullopt;
+  // The end of its chain decides, so an object that changes in every save is due once in each period too.
+  if (content.exists() && (resized || scrutiny.is_due(content.files().back()))) return std::nullopt;
   content.stored_bytes = static_cast<std::uint32_t>(bytes);
   return content;
 }
@@ -240,13 +209,13 @@ std::string Archive::compressed(std::string_view bytes) const {
 // those are damaged.
 std::string Archive::difference(std::string_view bytes, const Content& like, bool chains, Chain& chain) const try {
   Loaded base = load(chains || like.base == Hash{} ? like.hash : like.base, max_base_bytes);
-  const std::uint32_t generation = chains ? base.chain.front().generation % (1u << 30) + 1 : 1;
+  const std::uint32_t generation = chains ? next_generation(base.chain.front().generation) : 1;
   const auto fits = [&](const Link& link) { return link.generation <= base_generation(generation); };
   if (!fits(base.chain.front())) base = load(std::ranges::find_if(base.chain, fits)->hash, max_base_bytes);
   if (base.chain.size() == max_chain) return {};
   std::string changes(bytes);
   exclusive_or(changes, base.bytes);
-  std::string file = base_frame(base.chain.front().hash, generation) + compressed(changes);
+  std::string file = difference_head(base.chain.front().hash, generation) + compressed(changes);
   chain.front().generation = generation;
   chain.front().file_bytes = file.size();
   chain.insert(chain.end(), base.chain.begin(), base.chain.end());
@@ -284,6 +253,53 @@ Content Archive::put(std::string_view bytes, const Content& like, bool chains) {
   added_ += whole.size();
   return remember({{hash, 0, whole.size()}});
 }
+
+// --- Patches
+
+std::optional<Content> Archive::put_patch(const Content& before, Patch patch, std::size_t length) try {
+  if (patch.empty()) return before;
+  Content content{patch_name(before.hash, patch), before.hash, before.files(), before.stored_bytes};
+  const Listed* whole = find_listed(content.deeper.back());
+  const std::uint64_t whole_bytes = whole && before.base != Hash{} ? whole->file.bytes : before.stored_bytes;
+  if (!storage_->can_create() || distrusted_.contains(key_of(content.hash))) return std::nullopt;
+  const auto generation_of_base = [&] {
+    if (content.deeper.size() == 1) return 0u;
+    return parse_content_file(read_file(content.base, ContentFile::max_head_bytes)).generation;
+  };
+  const std::uint32_t generation = next_generation(generation_of_base());
+  for (std::uint32_t below = generation - 1; below > base_generation(generation); below = generation_of_base()) {
+    const std::string stored = read_file(content.base, max_base_bytes);
+    const ContentFile earlier = parse_content_file(stored);
+    content.deeper.erase(content.deeper.begin());
+    if (!earlier.is_patch() || key_of(earlier.base) != content.deeper.front()) return std::nullopt;
+    patch.merge(read_patch(content.base, earlier));  // keeps the newer sectors
+    content.base = earlier.base;
+    content.stored_bytes -= static_cast<std::uint32_t>(stored.size());
+  }
+  content.deeper.erase(content.deeper.begin());  // the base
+  const std::string file = patch_file(content.hash, {content.base, generation, {}, compressed(encode_patch(patch))});
+  content.stored_bytes += static_cast<std::uint32_t>(file.size());
+  if (content.deeper.size() > Content::max_deeper || content.stored_bytes > whole_bytes + length) return std::nullopt;
+  const std::lock_guard guard(putting_[static_cast<std::uint8_t>(content.hash[0])]);
+  if (!storage_->create_content(content.hash, file)) return verify(content.hash);
+  added_ += file.size();
+  return content;
+} catch (const ArchiveDamage&) {
+  return std::nullopt;
+}
+
+Content Archive::replace_patch(const Hash& name, std::string_view bytes) {
+  Patch patch;
+  add_changes(patch, 0, bytes, {});
+  const std::string file = patch_file(name, {.frame = compressed(encode_patch(patch))});
+  const std::lock_guard guard(putting_[static_cast<std::uint8_t>(name[0])]);
+  if (const auto found = verify(name)) return *found;
+  storage_->write_content(name, file);
+  added_ += file.size();
+  return remember({{name, 0, file.size()}});
+}
+
+// --- Saves
 
 void Archive::keep(const std::string& save, const Content& description) {
   if (has(save)) throw CommandError(exit_code::exists, fmt::format("the save '{}' already exists", save));

@@ -1,10 +1,8 @@
 // A store of contents. Each is there once, however often it was put there; saves of disks are made of them.
 //
 //   archive        "sheepdog archive 1", and the archive's own id
-//   contents/ab/   contents by their SHA-256, in hexadecimal. Each file is a zstd frame with a checksum (RFC 8878), so
-//                  `zstd -t` can test it. A skippable frame before it has the hash of other contents: then the rest is
-//                  the exclusive or with those, since disks change in place, and little of an object at a time.
-//                  Those may be a difference too: see docs/design/backups.md.
+//   contents/ab/   contents by their hash, in hexadecimal: whole, or as changes to other contents (content_file.hpp).
+//                  `zstd -t` can test each file.
 //   saves/NAME     the hash of the contents that say what was saved
 //   new/, locks/   temporary files of the storage (archive_storage.hpp)
 //
@@ -25,7 +23,7 @@
 
 #include "core/base/limits.hpp"
 #include "runtime/backup/archive_storage.hpp"
-#include "runtime/backup/error.hpp"
+#include "runtime/backup/content_file.hpp"
 #include "runtime/backup/file_io.hpp"
 
 namespace sd::backup {
@@ -36,23 +34,14 @@ struct Content {
   Hash hash{};
   Hash base{};  // those from which the stored ones differ; zeros: they are stored as they are
   static constexpr std::size_t max_deeper = 30;
-  std::vector<ContentKey> deeper{};  // the base's base, and so on
-  std::uint32_t stored_bytes = 0;    // of all these files; 0: unknown
-  std::vector<ContentKey> files() const;
+  std::vector<ContentKey> deeper{};       // the base's base, and so on
+  std::uint32_t stored_bytes = 0;         // of all these files; 0: unknown
+  std::vector<ContentKey> files() const;  // its own first
   bool exists() const { return hash != Hash{}; }
   friend bool operator==(const Content&, const Content&) = default;
 };
 std::string to_text(const Content& content);
 std::optional<Content> content_from(std::string_view text);
-
-// A file is missing, wrong or unreadable, while the storage works.
-struct ArchiveDamage : CommandError {
-  explicit ArchiveDamage(const std::string& text, int exit = exit_code::failed) : CommandError(exit, text) {}
-};
-// The file is missing or has wrong bytes: no other credentials or release could read it either.
-struct ArchiveLoss : ArchiveDamage {
-  using ArchiveDamage::ArchiveDamage;
-};
 
 // Which contents of an earlier save are read, although their files are listed with the expected size.
 struct Scrutiny {
@@ -86,6 +75,11 @@ class Archive {
   // At most max_content_bytes. `like`: contents that may differ little. Several threads may call it at the same time.
   // Without `chains`, the result needs at most two files, which is all that to_text and level 4 can describe.
   Content put(std::string_view bytes, const Content& like = {}, bool chains = false);
+  // Stores the changes to an object of `length` bytes without reading it. `before` comes from this object. Nothing if
+  // put() must store the object instead. Several threads may call these two at the same time.
+  std::optional<Content> put_patch(const Content& before, Patch patch, std::size_t length);
+  // Stores the object for which a damaged patch stood, which repairs the saves that use it.
+  Content replace_patch(const Content::Hash& name, std::string_view bytes);
   // For contents from an earlier save: how each is stored now, or nothing if it is damaged. The first call lists the
   // archive.
   std::vector<std::optional<Content>> inspect(const std::vector<Content>& contents, const Scrutiny& scrutiny);
@@ -122,12 +116,14 @@ class Archive {
   };
 
   std::string read_file(const Content::Hash& hash, std::size_t max_bytes) const;
+  std::string resolve(const Content::Hash& hash, std::size_t max_bytes, Chain& chain, bool verifies) const;
   Loaded load(const Content::Hash& hash, std::size_t max_bytes) const;
   Content remember(const Chain& chain) const;
   std::optional<Chain> verified(const Content::Hash& hash, std::size_t max_bytes) const;
   std::optional<Content> find(const Content::Hash& hash, std::size_t max_bytes, bool chains) const;
   std::string compressed(std::string_view bytes) const;
   std::string difference(std::string_view bytes, const Content& like, bool chains, Chain& chain) const;
+  const Listed* find_listed(ContentKey key) const;
   std::optional<Content> as_listed(Content content, const Scrutiny& scrutiny) const;
 
   const std::unique_ptr<ArchiveStorage> storage_;

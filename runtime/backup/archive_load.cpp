@@ -271,7 +271,7 @@ void Loading::run(const std::vector<Step>& steps, const Destinations& destinatio
     if (!tag.empty()) take_snapshot(client_, place(disk), tag);
   }
   // Last, so that they do not slow the load.
-  for (const auto& [disk, saved] : notes) restore_limits(context_, client_, place(disk), saved->settings.limits);
+  for (const auto& [disk, saved] : notes) restore_settings(context_, client_, place(disk), saved->settings);
 }
 
 // Below format level 4 it takes two steps, and the old VDI is left under a temporary name.
@@ -365,6 +365,7 @@ std::vector<std::string> load_disks(const Context& context, VdiClient& client, c
   const auto in_the_way = disks_in_the_way(context, client, names, wish.replace);
   if (!in_the_way.empty()) expect_removable(client, in_the_way);
   if (!in_the_way.empty() && wish.confirm) wish.confirm(in_the_way.size());
+  for (const auto& [name, disk] : live) warn_if_protected(context, wish.prefix + name, disk->settings);
   const auto destinations = destinations_of(context, client, disks, wish);
   const auto steps = plan(save, disks, destinations);
 

@@ -12,11 +12,12 @@
 #include <thread>
 #include <utility>
 
+#include "core/api/bound_name.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/sources.hpp"
 #include "runtime/backup/archive_tasks.hpp"
-#include "runtime/backup/changes.hpp"
+#include "runtime/backup/changed_blocks.hpp"
 #include "runtime/backup/interruption.hpp"
 #include "runtime/backup/save_cuts.hpp"
 #include "runtime/backup/transfer.hpp"
@@ -52,6 +53,16 @@ std::vector<std::uint64_t> pages_with_data(const Context& context, const Subject
   return pages;
 }
 
+// Without the blocks of zeros at its end.
+std::string read_contents(VdiClient& client, const Side& side, std::uint64_t index) {
+  std::string data = read_range(client, side.name, index * object_size, cluster::bytes_in_object(side.size, index));
+  for (std::size_t last = 0; !data.empty(); data.resize(last)) {
+    last = (data.size() - 1) / limits::block_size * limits::block_size;
+    if (!is_zero(std::string_view(data).substr(last))) break;
+  }
+  return data;
+}
+
 Level format_level(VdiClient& client) try {
   return client.report<client::UpgradeReport>(client::UpgradeStatus{}).level;
 } catch (const NotSupported&) {
@@ -78,13 +89,16 @@ class Saving {
     SavedObject object;
     Vid vid = 0;  // of the source
     bool known = false;
-    Content like;  // what the object was before
+    Content like;          // what the object was before
+    Content previous{};    // the same object in Subject::before
+    bool is_lost = false;  // the archive has lost that
   };
   std::vector<Found> objects_now(const std::string& snapshot, std::uint64_t size, std::uint64_t page);
   void confirm_sources(std::vector<Found>& found);
   static void recognise(std::vector<Found>& found, std::uint64_t size, const Page& page, std::uint64_t page_disk_size);
-  Page page_before(const Subject& subject, std::uint64_t number) const;
+  void compare_with_earlier(const Subject& subject, std::uint64_t number, std::vector<Found>& found) const;
   std::uint64_t count_new(const Subject& subject);
+  Content store_again(VdiClient& client, const SavedDisk& before, const Found& found);
   void read_new(const Subject& subject, std::vector<Found>& found, const ProgressMeter& progress);
   void save(Subject& subject, const ProgressMeter& progress);
 
@@ -126,22 +140,29 @@ void Saving::confirm_sources(std::vector<Found>& found) {
     if (frozen_now.at(each.vid) != each.object.source) each.object.source = 0;
 }
 
-// Without the objects that the archive has lost, so that they are stored again.
-Page Saving::page_before(const Subject& subject, std::uint64_t number) const try {
+// Recognises objects from Subject::before, except those that the archive has lost, so that they are stored again.
+void Saving::compare_with_earlier(const Subject& subject, std::uint64_t number, std::vector<Found>& found) const try {
+  if (!subject.before) return;
   const EarlierDisk& before = *subject.before;
   Page page = read_page(archive_, before.saved, number), kept;
   Scrutiny scrutiny = scrutiny_;
   scrutiny.saved_at = before.saved_at;
   scrutiny.from_s = scrutiny.period_s == 0 ? scrutiny.to_s - 1 : before.time;
   scrutiny.period_s = std::max<std::int64_t>(scrutiny.period_s, 1);
-  if (SD_BUG(backup_trusts_listing)) return page;
+  if (SD_BUG(backup_trusts_listing)) return recognise(found, subject.saved.size, page, before.saved.size);
   const auto stored = archive_.inspect(contents_of(page), scrutiny);
   for (std::size_t i = 0; i < page.size(); ++i)
     if (stored[i] && (chains_ || stored[i]->deeper.empty()))
       kept.push_back({page[i].index, before.exact_sources ? page[i].source : 0, *stored[i]});
-  return kept;
+  recognise(found, subject.saved.size, kept, before.saved.size);
+  for (Found& each : found) {
+    const auto at = std::ranges::lower_bound(page, each.object.index, {}, &SavedObject::index);
+    if (each.known || at == page.end() || at->index != each.object.index) continue;
+    each.is_lost = !each.like.exists();
+    each.previous = each.is_lost ? at->content : each.like;
+  }
 } catch (const ArchiveDamage&) {
-  return {};
+  return;  // without its page, nothing is known
 }
 
 // Takes over the contents that `page` has of the same objects. The sizes are those of the two disks.
@@ -164,7 +185,7 @@ std::uint64_t Saving::count_new(const Subject& subject) {
   for (const std::uint64_t number : subject.pages) {
     auto found = objects_now(subject.snapshot, subject.saved.size, number);
     if (found.empty()) continue;
-    if (subject.before) recognise(found, subject.saved.size, page_before(subject, number), subject.before->saved.size);
+    compare_with_earlier(subject, number, found);
     if (subject.base) {
       Page page;
       for (const Found& each : objects_now(subject.base->snapshot, subject.base->saved.size, number))
@@ -176,18 +197,26 @@ std::uint64_t Saving::count_new(const Subject& subject) {
   return count;
 }
 
+// Repairs the earlier saves of a lost object, if the cluster still has their snapshot.
+Content Saving::store_again(VdiClient& client, const SavedDisk& before, const Found& found) try {
+  if (before.snapshot.empty() || !found.previous.exists()) return {};
+  const std::string data = read_contents(client, {before.snapshot, before.size}, found.object.index);
+  return is_patch_name(found.previous.hash) ? archive_.replace_patch(found.previous.hash, data) : archive_.put(data);
+} catch (const CommandError& error) {
+  if (error.code == exit_code::system) throw;
+  return {};
+}
+
 void Saving::read_new(const Subject& subject, std::vector<Found>& found, const ProgressMeter& progress) {
-  const auto read = [&](VdiClient& client, const Found& each) {
-    constexpr std::size_t block = limits::block_size;
-    const std::uint64_t offset = each.object.index * object_size;
-    const std::string data =
-        read_range(client, subject.snapshot, offset, std::min(object_size, subject.saved.size - offset));
-    std::size_t size = data.size();
-    for (std::size_t last = 0; size > 0; size = last) {
-      last = (size - 1) / block * block;
-      if (!is_zero(std::string_view(data).substr(last, size - last))) break;
-    }
-    return size == 0 ? Content() : archive_.put(std::string_view(data).substr(0, size), each.like, chains_);
+  ChangedBlocks changes({subject.snapshot, subject.saved.size},
+                        subject.before ? Side{subject.before->saved.snapshot, subject.before->saved.size} : Side{});
+  const auto read = [&](VdiClient& client, const Found& each, const std::optional<ChangedBlocks::Extents>& extents) {
+    const std::uint64_t index = each.object.index, length = cluster::bytes_in_object(subject.saved.size, index);
+    const Content previous = each.is_lost ? store_again(client, subject.before->saved, each) : each.previous;
+    if (auto patch = extents && previous.exists() ? changes.read(client, index, *extents) : std::nullopt)
+      if (auto content = archive_.put_patch(previous, std::move(*patch), length)) return *content;
+    const std::string data = read_contents(client, {subject.snapshot, subject.saved.size}, index);
+    return data.empty() ? Content() : archive_.put(data, each.like, chains_);
   };
   std::deque<std::pair<Found*, std::future<Content>>> asked;
   const auto take_first = [&] {
@@ -199,7 +228,8 @@ void Saving::read_new(const Subject& subject, std::vector<Found>& found, const P
     if (each.known) continue;
     stop_if_interrupted();
     if (asked.size() == Workers::count) take_first();
-    asked.emplace_back(&each, std::async(context_.launch, read, std::ref(workers_.next()), std::cref(each)));
+    const auto extents = each.previous.exists() ? changes.find(client_, each.object.index) : std::nullopt;
+    asked.emplace_back(&each, std::async(context_.launch, read, std::ref(workers_.next()), std::cref(each), extents));
   }
   while (!asked.empty()) take_first();
 }
@@ -209,15 +239,13 @@ void Saving::save(Subject& subject, const ProgressMeter& progress) {
   for (const std::uint64_t number : subject.pages) {
     auto found = objects_now(subject.snapshot, disk.size, number);
     if (found.empty()) continue;
+    const SavedDisk* base = subject.base && !subject.base->gone ? &subject.base->saved : nullptr;
     Content like;
-    const auto reuse = [&](const SavedDisk& other, const Page& objects) {
-      recognise(found, disk.size, objects, other.size);
-      if (const auto same = other.pages.find(number); same != other.pages.end()) like = same->second;
-    };
+    for (const SavedDisk* other : {subject.before ? &subject.before->saved : nullptr, base})
+      if (other && other->pages.contains(number)) like = other->pages.at(number);
     confirm_sources(found);
-    if (subject.before) reuse(subject.before->saved, page_before(subject, number));
-    if (subject.base && !subject.base->gone)
-      reuse(subject.base->saved, read_page(archive_, subject.base->saved, number));
+    compare_with_earlier(subject, number, found);
+    if (base) recognise(found, disk.size, read_page(archive_, *base, number), base->size);
     read_new(subject, found, progress);
     Page page;
     for (const Found& each : found) {
@@ -251,6 +279,7 @@ void Saving::run(std::vector<Subject>& subjects, Cuts* cuts) {
     });
   const ProgressMeter progress = context_.progress("Saving", objects * object_size);
   for (Subject& subject : subjects) {
+    if (chains_ && !cuts) subject.saved.snapshot = client::bound_name(subject.snapshot, subject.entry.taken);
     unless_gone(subject, [&] { save(subject, progress); });
     if (cuts && subject.saved.tag().empty()) cuts->remove(subject.saved.name);
   }

@@ -71,11 +71,12 @@ TEST_F(ArchiveTasks, LoadsEachVdiIntoItsPoolWithItsLimits) {
   create("v", 4096);
   create_in_pool(vdis, "w", 4096, "fast", {});
   vdis.call(client::VdiSet{"w", {.limits = cluster::IoLimits{.iops = 100}}});
+  vdis.call(client::SetMinCopies{"w", 2});
   ASSERT_EQ(save("one"), 0);
   delete_all_vdis();
   ASSERT_EQ(load("one"), 0);
   EXPECT_EQ(settings_of(vdis, "v"), VdiSettings{});
-  EXPECT_EQ(settings_of(vdis, "w"), (VdiSettings{"fast", {.iops = 100}}));
+  EXPECT_EQ(settings_of(vdis, "w"), (VdiSettings{"fast", {.iops = 100}, 2}));
   LoadWish wish;
   wish.prefix = "new-";
   wish.pool = "fast";

@@ -38,6 +38,7 @@ BackupHeader parse_backup_header(std::string_view line) {
   const auto settings = parse_settings(header);
   if (!settings || (result.since && !result.snapshot)) throw invalid();
   result.settings = *settings;
+  result.had_access_list = header.contains("access_list");
   return result;
 }
 

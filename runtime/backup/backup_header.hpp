@@ -24,6 +24,7 @@ struct BackupHeader {
   std::optional<SnapshotMark> snapshot;  // that was saved
   std::optional<SnapshotMark> since;     // the base of an incremental backup
   VdiSettings settings{};
+  bool had_access_list = false;
 };
 
 // Throws CommandError.

@@ -26,7 +26,7 @@ struct Context {
   // The NBD clients of all nodes.
   std::function<std::vector<Attachment>()> attachments;
   std::function<ProgressMeter(const char* activity, std::uint64_t total_bytes)> progress;
-  // Reports a cleanup that has failed.
+  // Reports a cleanup that has failed, or a setting that is not restored.
   std::function<void(const std::string&)> warn;
   // Of a save's reads. The simulator defers them, so that they come in order.
   std::launch launch = std::launch::async;

@@ -11,6 +11,8 @@
 #include <mutex>
 #include <sstream>
 
+#include "core/api/bound_name.hpp"
+#include "core/api/mirror_wire.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/random.hpp"
@@ -63,7 +65,7 @@ class MemoryCluster {
   static Reply report(const auto& body) { return client::Data{client::bincode::to_bytes(body)}; }
   Entry& named(const std::string& name) {
     for (auto& [vid, entry] : entries_)
-      if (entry.name == name) return entry;
+      if (entry.name == name || client::bound_name(entry.name, entry.taken) == name) return entry;
     throw CommandError(exit_code::missing, "no VDI " + name);
   }
   void expect_free(const std::string& name) const {
@@ -113,6 +115,7 @@ class MemoryCluster {
       listed.name = entry.name;
       listed.size = entry.image.size;
       listed.snapshot = entry.name.contains('@');
+      listed.copies = 3;
       listed.taken = entry.taken;
     }
     return report(page);
@@ -146,6 +149,29 @@ class MemoryCluster {
     expect_supported();
     named(request.name).settings.limits = request.to.limits.value();
     return client::Success{};
+  }
+  Reply on(const client::SetMinCopies& request) {
+    named(request.name).settings.min_copies = request.replicas;
+    return client::Success{};
+  }
+  Reply on(const client::GetMinCopies& request) {
+    const std::uint8_t floor = named(request.name).settings.min_copies;
+    return report(client::MinCopiesReport{floor, false, floor != 0});
+  }
+  // A page has one object.
+  Reply on(const client::MirrorChanges& request) {
+    const auto block_of = [&](const Entry& entry, std::size_t block) {
+      const auto at = entry.image.objects.find(request.first);
+      const std::string_view bytes = at == entry.image.objects.end() ? std::string_view() : at->second;
+      return bytes.substr(std::min(bytes.size(), block * limits::block_size), limits::block_size);
+    };
+    const Entry &now = named(request.name), &base = named(request.base);
+    Blocks changed;
+    for (std::size_t block = 0; !block_of(now, block).empty() || !block_of(base, block).empty(); ++block)
+      changed[block] = block_of(now, block) != block_of(base, block);
+    const std::string bits = client::pack_blocks(changed);
+    return client::Data{
+        client::pack(client::ChangePage{request.first + 1, {{static_cast<std::uint32_t>(request.first), bits, bits}}})};
   }
   Reply on(const client::VdiDetails& request) {
     expect_supported();

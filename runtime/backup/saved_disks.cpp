@@ -29,6 +29,7 @@ json as_json(const SavedDisk& disk) {
               {"objects", disk.objects}, {"base", disk.base}, {"pages", json::array()}};
   for (const auto& [number, page] : disk.pages) out["pages"].push_back({number, to_text(page)});
   if (!disk.attributes.empty()) out["attributes"] = disk.attributes;
+  if (!disk.snapshot.empty()) out["snapshot"] = disk.snapshot;
   add_settings(out, disk.settings);
   if (disk.clients) {
     out["clients"] = json::array();
@@ -71,8 +72,9 @@ SavedDisk disk_from(const nlohmann::json& in) {
     disk.pages.emplace(number, *content);
   }
   const auto settings = parse_settings(in);
-  if (!settings) throw senseless("the pool or a limit of " + disk.name);
+  if (!settings) throw senseless("a setting of " + disk.name);
   disk.settings = *settings;
+  disk.snapshot = in.value("snapshot", "");
   if (in.contains("attributes")) in["attributes"].get_to(disk.attributes);
   if (in.contains("clients")) {
     auto& clients = disk.clients.emplace();

@@ -26,6 +26,12 @@ SnapshotMark mark_of(VdiClient& client, const client::VdiEntry& snapshot) {
   return {snapshot.name.substr(snapshot.name.find('@') + 1), snapshot_id(client, snapshot)};
 }
 
+bool has_access_list(VdiClient& client, const std::string& vdi) try {
+  return client.report<client::GrantsReport>(client::VdiGrants{vdi}).listed;
+} catch (const CommandError&) {  // the snapshot has outlived its VDI, or the key may not see the list
+  return false;
+}
+
 // Writes the records for one object. Returns their bytes of data.
 std::uint64_t save_object(BackupWriter& writer, const ChangeReader::Object& read, bool only_changes) {
   if (!only_changes) {
@@ -107,6 +113,7 @@ BackupResult back_up_vdi(const Context& context, VdiClient& client, const Backup
   const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
   nlohmann::ordered_json about = {{"name", disk}, {"size", vdi.size}, {"copies", vdi.copies}, {"policy", vdi.policy}};
   add_settings(about, settings_of(client, vdi.name));
+  if (has_access_list(client, disk)) about["access_list"] = true;
   if (vdi.snapshot) about["snapshot"] = as_json(mark_of(client, vdi));
   Side since;
   std::vector<client::VdiEntry> sources{vdi};

@@ -131,7 +131,7 @@ std::uint64_t restore_whole(const Context& context, VdiClient& client, BackupRea
     const std::uint64_t bytes = write_records(context, reader, about, name);
     verify_restored(context, client, reader, {name, about.size});
     expect_still_there(client, vdi);
-    restore_limits(context, client, name, about.settings.limits);
+    restore_settings(context, client, name, about.settings);
     if (about.snapshot) keep_as_snapshot(client, name, *about.snapshot, reader);
     return bytes;
   } catch (const CommandError& error) {
@@ -226,7 +226,7 @@ std::uint64_t restore_rest(const Context& context, VdiClient& client, BackupRead
     delete_permanently(client, unfinished.disk);  // resuming again would keep the wrong data
     throw CommandError(error.code, fmt::format("{}; nothing was restored", error.what()));
   }
-  restore_limits(context, client, unfinished.disk, about.settings.limits);
+  restore_settings(context, client, unfinished.disk, about.settings);
   client.call(client::VdiRename{unfinished.disk, name});
   keep_as_snapshot(client, name, *about.snapshot, reader);
   return bytes;
@@ -302,6 +302,9 @@ std::uint64_t restore_vdi(const Context& context, VdiClient& client, BackupReade
   if (about.snapshot && look_for(client, name + "@" + about.snapshot->tag))
     throw CommandError(exit_code::exists, fmt::format("the snapshot '{}@{}' already exists; nothing was changed", name,
                                                       about.snapshot->tag));
+  if (!about.since) warn_if_protected(context, name, about.settings);
+  if (!about.since && about.had_access_list)
+    context.warn("the original VDI had an access list, which a backup does not include; see `dog vdi acl --help`");
   const Interruptible interruptible;
   return about.since        ? restore_changes(context, client, reader, about, name, arguments.read_all)
          : arguments.resume ? restore_rest(context, client, reader, about, name, arguments)

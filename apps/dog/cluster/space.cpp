@@ -171,8 +171,13 @@ void ClusterSpace::print_summary(Client& client, std::uint64_t provisioned) cons
 
 void show_space(const Options& options, Client& client, const std::string& name, bool all) {
   using client::format_size;
-  const auto vdis = name.empty() ? all_vdis(client, all) : std::vector{find_vdi(client, name)};
+  auto vdis = name.empty() ? all_vdis(client) : std::vector{find_vdi(client, name)};
   const auto account = used_space(options, client, std::span(vdis).first(name.empty() ? 0 : 1));
+  const auto is_omitted = [&](const auto& vdi) { return name.empty() && !all && client::is_hidden_name(vdi.name); };
+  client::VdiSpace omitted;
+  for (const client::VdiEntry& vdi : vdis)
+    if (is_omitted(vdi)) omitted += account.of(vdi);
+  std::erase_if(vdis, is_omitted);
   const auto shared = shared_space(options, account, vdis);
   json out = json::array();
   using Align = Table::Align;
@@ -205,6 +210,9 @@ void show_space(const Options& options, Client& client, const std::string& name,
     if (sum.metadata > 0) fmt::print("Metadata takes another {} on the nodes.\n", format_size(sum.metadata));
     if (sum.inherited > 0)
       fmt::print("USED includes {} that deleted or implicit snapshots keep for sharing.\n", format_size(sum.inherited));
+    if (omitted.stored > 0)
+      fmt::print("Hidden VDIs, such as those of mirrors and the trash, take another {}; see --all.\n",
+                 format_size(omitted.stored));
   }
   explain_space(client, account, vdis, true);
 }

@@ -13,6 +13,7 @@
 #include "core/api/size_text.hpp"
 #include "core/base/shell_command.hpp"
 #include "core/cluster/time_text.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 #include "runtime/secure/remote_keys.hpp"
 
 namespace sd::dog {
@@ -24,6 +25,19 @@ using client::MirrorEntry;
 // A sentence about these VDIs, with a space in front; nothing if there are none.
 std::string about_vdis(const char* what, const std::vector<std::string>& vdis) {
   return vdis.empty() ? "" : fmt::format(" {}: {}.", what, fmt::join(vdis, ", "));
+}
+
+void warn_of_local_settings(Client& client, const std::vector<std::string>& vdis) {
+  for (const std::string& vdi : vdis) {
+    const backup::VdiSettings settings = backup::settings_of(client, vdi);
+    std::vector<std::string> names;
+    if (settings.min_copies != 0) names.emplace_back("min-copies");
+    if (settings.limits != cluster::IoLimits{}) names.emplace_back("I/O limits");
+    if (settings.is_protected) names.emplace_back("protection");
+    if (!names.empty())
+      fmt::print(stderr, "note: these settings of '{}' are not mirrored, so set them on the other cluster too: {}\n",
+                 client::printable(vdi), fmt::join(names, ", "));
+  }
 }
 
 // The parsed command line, and a method for each command.
@@ -79,6 +93,7 @@ void MirrorCommands::create() {
     throw CommandError(exit_code::usage, "name the key for the other cluster with --remote, or pass --no-tls");
   settings.create = true;
   const MirrorEntry mirror = store();
+  warn_of_local_settings(client, mirror.vdis);
   report(mirror,
          fmt::format("Created mirror '{}', which sends {} every {}.", name, counted(mirror.vdis.size(), "VDI", "VDIs"),
                      cluster::duration_text(mirror.every_s)),
@@ -139,6 +154,7 @@ void MirrorCommands::demote() {
   if (before.role == "secondary")
     return report(before, fmt::format("This cluster is already the secondary of mirror '{}'.", name));
   expect_unused_vdis(before);
+  warn_of_local_settings(client, before.vdis);
   client.call(client::MirrorDemote{name, false, verify});
   if (no_wait)
     return report(read_mirror(client, name), fmt::format("Demoting mirror '{}'. Its VDIs are read-only.", name));

@@ -10,6 +10,7 @@
 #include "core/api/printable_text.hpp"
 #include "core/cluster/retention.hpp"
 #include "core/cluster/time_text.hpp"
+#include "core/health/schedule_status.hpp"
 #include "runtime/bucket/s3_url.hpp"
 
 namespace sd::dog {
@@ -50,6 +51,7 @@ Table::Cell schedule_state(const ScheduleEntry& entry) {
   if (entry.damaged > 0) return {"damaged", Tone::warning};
   if (entry.next_s == 0) return {"paused", Tone::faint};
   if (entry.missed > 0) return {"missed", Tone::warning};
+  if (!entry.uncovered.empty()) return {"incomplete", Tone::warning};
   return entry.obstacle.empty() ? Table::Cell{"ok", Tone::good} : Table::Cell{"waiting", Tone::warning};
 }
 
@@ -72,6 +74,7 @@ json schedule_json(const ScheduleEntry& entry) {
           {"last_success", time_json(entry.last_success_s)},
           {"kept", entry.kept},
           {"damaged", entry.damaged},
+          {"uncovered", entry.uncovered},
           {"missed", entry.missed},
           {"missed_total", entry.missed_in_all},
           {"waiting_for", or_null(entry.obstacle)},
@@ -89,7 +92,7 @@ std::string schedule_text(const ScheduleEntry& entry) {
 }
 
 void print_schedule_problems(const ScheduleEntry& entry) {
-  for (const std::string& problem : {entry.obstacle, entry.error})
+  for (const std::string& problem : {entry.obstacle, entry.error, client::uncovered_text(entry)})
     if (!problem.empty()) fmt::print("{}: {}\n", client::printable(entry.settings.name), client::printable(problem));
 }
 

@@ -1,6 +1,7 @@
 """Mirrors and archives between two real clusters: damage, clones, and the previous release."""
 import json
 import os
+import re
 import subprocess
 
 import pytest
@@ -117,6 +118,24 @@ def test_clones_share_their_template(cluster):
     assert all(read(west, clone) == read(east, clone) is not None for clone in clones)
     stored = sum(path.stat().st_blocks * 512 for path in (west.directory / "obj").rglob("*"))
     assert stored < 1.2 * SIZE
+
+
+def test_a_transfer_leaves_the_last_space_to_the_guests_of_the_secondary(cluster):
+    east, west = start(cluster, "--store", "extent", "--store-size", "400M")
+    for node, vdi in ((east, "v"), (west, "own"), (west, "ballast")):
+        node.dog("vdi", "create", vdi, "200M")
+    write(east, "v", 0, b"v" * (150 << 20))
+    write(west, "ballast", 0, b"b" * (170 << 20))
+    east.dog("vdi", "protect", "v")
+    created = east.run_dog("mirror", "create", "m", "--vdi", "v", "--no-tls", "--to", f"{HOST}:{west.port}")
+    assert "not mirrored" in created.stderr and "protection" in created.stderr
+    for _ in range(3):
+        assert re.search("full|space", east.run_dog("mirror", "sync", "m").stderr)
+    write(west, "own", 0, b"o" * SIZE)
+    assert "Hidden VDIs" in west.run_dog("vdi", "du").stdout
+    west.dog("vdi", "delete", "ballast")
+    wait_until("the transfer", lambda: east.run_dog("mirror", "sync", "m").returncode == 0)
+    assert hash(read(west, "v")) == hash(read(east, "v") or b"")
 
 
 @needs_previous_release
