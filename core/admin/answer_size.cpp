@@ -14,7 +14,8 @@ std::size_t answer_size(const SdRequest& request, const cluster::State& state) {
   }
   if (const auto* sources = request.get_if<VdiSources>())
     return std::min(sources->count, max_mapped_objects) * sizeof(Vid);
-  if (request.is<MirrorDigest, MirrorDigestBlocks, MirrorBlockDigests>()) return limits::object_size;  // what it reads
+  if (request.is<MirrorDigest, MirrorDigestBlocks, MirrorBlockDigests, MirrorPromote>())
+    return limits::object_size;  // what it reads
   if (request.is<MirrorRead>()) return limits::piece_size;
   if (request.is<ReadVdis>()) return (std::size_t{max_vid} + 1) / 8;
   if (const auto* list = request.get_if<VdiList>(); list && list->name.empty()) {

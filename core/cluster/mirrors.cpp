@@ -45,10 +45,12 @@ Objection sending_objection(const State& state, const Mirror& mirror) {
   return cut_objection(state, mirror);
 }
 
-Objection promotion_objection(const Mirror& mirror, bool force) {
+// `verified`: the proposer has read the objects that the damage lists.
+Objection promotion_objection(const Mirror& mirror, bool force, bool verified) {
+  const bool is_listed = !mirror.damage.anywhere && !mirror.damage.has_index() && mirror.checking.empty();
   if (mirror.vdis.members.empty())
     return {Status::invalid, "mirror " + in_quotes(mirror.name) + " has not received a whole snapshot yet"};
-  if (!force && mirror.promotable && mirror.is_damaged())
+  if (!force && mirror.promotable && mirror.is_damaged() && !(verified && is_listed))
     return {Status::invalid, "this cluster has lost blocks of mirror " + in_quotes(mirror.name) +
                                  " since the demotion; promote the other cluster with --force and demote it again, "
                                  "or use --force here and accept the loss"};
@@ -166,7 +168,7 @@ Objection objection(const State& state, const ControlMirror& control) {
   const bool primary = mirror->role == MirrorRole::primary;
   switch (control.action) {
     case sync: return sending_objection(state, *mirror);
-    case promote: return promotion_objection(*mirror, control.force);
+    case promote: return promotion_objection(*mirror, control.force, control.verify);
     case demote:
       if (control.force) return mirror->sends() ? discard_objection(state, *mirror) : Objection{};
       return primary ? sending_objection(state, *mirror) : Objection{};

@@ -95,7 +95,8 @@ bool refills_no_changed_block() {
   w.write(w.a, "x", block);
   w.lose_and_notice(w.a, 0);
   w.a.on_io = [&](const client::IoRequest& request) {
-    if (request.kind == client::IoRequest::Kind::read && request.length == limits::piece_size) w.a.lose_block("x", block);
+    if (request.kind == client::IoRequest::Kind::read && request.length == limits::piece_size)
+      w.a.lose_block("x", block);
   };
   w.network = [](std::uint32_t number) { return number == MirrorCheckedWrite::number ? Fate::delayed : Fate::served; };
   const auto image = w.a.image("x");
@@ -294,6 +295,17 @@ TEST(MirrorRepair, DamageAfterTheDemotionNeedsForce) {
   w.lose_and_notice(w.b, 0);
   EXPECT_THAT(w.b.ask(MirrorPromote{"m"}), HasSubstr("has lost blocks"));
   EXPECT_EQ(w.b.ask(MirrorPromote{"m", true}), "");
+}
+
+TEST(MirrorRepair, DamageThatARepairHasHiddenNeedsNoForce) {
+  Paired w;
+  const cluster::NoteDamage note{Oid::data(w.b.log.find("x")->parent, 0).value};
+  w.lose_and_notice(w.b, 0);
+  EXPECT_EQ(w.a.ask(MirrorDemote{"m"}), "");
+  w.run();
+  w.b.apply(note);  // the scrub meets it in the earlier snapshot
+  ASSERT_EQ(World::findings(w.b), "MIRROR_DAMAGED");
+  EXPECT_EQ(w.b.ask(MirrorPromote{"m"}), "");
 }
 
 TEST(MirrorRepair, ADamagedPrimaryKeepsSendingAndGetsItsBlockBack) {

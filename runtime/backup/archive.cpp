@@ -263,7 +263,6 @@ std::optional<Content> Archive::put_patch(const Content& before, Patch patch, st
   const std::uint64_t whole_bytes = whole && before.base != Hash{} ? whole->file.bytes : before.stored_bytes;
   if (!storage_->can_create() || distrusted_.contains(key_of(content.hash))) return std::nullopt;
   const auto generation_of_base = [&] {
-    if (content.deeper.size() == 1) return 0u;
     return parse_content_file(read_file(content.base, ContentFile::max_head_bytes)).generation;
   };
   const std::uint32_t generation = next_generation(generation_of_base());
@@ -271,7 +270,8 @@ std::optional<Content> Archive::put_patch(const Content& before, Patch patch, st
     const std::string stored = read_file(content.base, max_base_bytes);
     const ContentFile earlier = parse_content_file(stored);
     content.deeper.erase(content.deeper.begin());
-    if (!earlier.is_patch() || key_of(earlier.base) != content.deeper.front()) return std::nullopt;
+    if (!earlier.is_patch() || content.deeper.empty() || key_of(earlier.base) != content.deeper.front())
+      return std::nullopt;
     patch.merge(read_patch(content.base, earlier));  // keeps the newer sectors
     content.base = earlier.base;
     content.stored_bytes -= static_cast<std::uint32_t>(stored.size());

@@ -28,7 +28,7 @@ SnapshotMark mark_of(VdiClient& client, const client::VdiEntry& snapshot) {
 
 bool has_access_list(VdiClient& client, const std::string& vdi) try {
   return client.report<client::GrantsReport>(client::VdiGrants{vdi}).listed;
-} catch (const CommandError&) {  // the snapshot has outlived its VDI, or the key may not see the list
+} catch (const CommandError&) {  // the snapshot has outlived its VDI
   return false;
 }
 
@@ -113,7 +113,8 @@ BackupResult back_up_vdi(const Context& context, VdiClient& client, const Backup
   const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
   nlohmann::ordered_json about = {{"name", disk}, {"size", vdi.size}, {"copies", vdi.copies}, {"policy", vdi.policy}};
   add_settings(about, settings_of(client, vdi.name));
-  if (has_access_list(client, disk)) about["access_list"] = true;
+  // A client key may back up a VDI that is no snapshot, but may not see its list.
+  if (vdi.snapshot && has_access_list(client, disk)) about["access_list"] = true;
   if (vdi.snapshot) about["snapshot"] = as_json(mark_of(client, vdi));
   Side since;
   std::vector<client::VdiEntry> sources{vdi};

@@ -65,7 +65,7 @@ TEST_F(Patches, NeitherTheClusterNorTheBucketSendsUnchangedBlocks) {
     if (const auto* each = request.get_if<client::VdiRead>()) read += each->length;
   };
   bucket->network = [&](const HttpRequest& request) -> MemoryBucket::Result {
-    EXPECT_FALSE(request.path.ends_with(whole));
+    EXPECT_FALSE(request.path.ends_with(whole) && !request.headers.has("range"));
     return bucket->serve(request);
   };
   for (std::size_t i = 0; i < saves; ++i) {

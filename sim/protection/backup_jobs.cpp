@@ -4,6 +4,7 @@
 
 #include "core/cluster/target.hpp"
 #include "core/compat/frames.hpp"
+#include "core/health/schedule_status.hpp"
 
 namespace sd::sim::protection {
 
@@ -149,11 +150,17 @@ void BackupJobs::check_verdicts(const Attempt& attempt, const backup::JobOutcome
   }
 }
 
-// Only a new run checks the archive.
+// Only a new run checks the archive. Rot is found within the period of the verification, which must fit into the run.
 std::string BackupJobs::waiting_for() {
   const cluster::State& state = site_.state();
   for (const auto& [name, schedule] : state.schedules) {
     if (!cluster::is_active(schedule) || cluster::run_objection(state, schedule).status == Status::not_found) continue;
+    if (has_rot_ && !schedule.policy.destination.empty() && schedule.policy.verify_every_s == 0) {
+      client::ScheduleSet set = client::describe_schedule(state, schedule).settings;
+      set.verify_every_s = 10;
+      set.update = true;
+      site_.order("shorten the verification period of " + name, set);
+    }
     for (const cluster::ScheduleRun& run : schedule.runs)
       if (run.stage == cluster::ScheduleRun::Stage::saved && run.damage.text.empty() && !restores(run.id, run.tag))
         return "backup " + run.tag + " still counts as good";

@@ -166,7 +166,11 @@ void MirrorRequests::on(const MirrorCheckedWrite& request) {
 void MirrorRequests::on(const MirrorErase& request) {
   if (!staged_object(call_, request.ticket, request.object, "trim")) return;
   if (call_.refuses(cluster::level_objection(state(), repairs_level))) return;
-  const std::string name = mirror_with_ticket(call_, request.ticket)->name;
+  const cluster::Mirror& mirror = *mirror_with_ticket(call_, request.ticket);
+  const std::string name = mirror.name;
+  // If its batch cannot be recorded, as during a conversion, the transfer and that conversion would restart for ever.
+  if (call_.refuses(objection(state(), cluster::AdvanceTransfer{{name}, request.ticket, mirror.transfer.progress})))
+    return;
   const auto trim = [request](Call& call, const cluster::Mirror&) {
     if (auto staged = staged_object(call, request.ticket, request.object, "trim"))
       call.io({IoRequest::Kind::zero, staged->vid, staged->offset, staged->length, false, {}},

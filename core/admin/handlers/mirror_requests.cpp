@@ -8,6 +8,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/lineage.hpp"
 #include "core/cluster/mirror_cuts.hpp"
+#include "core/cluster/sources.hpp"
 #include "core/health/mirror_findings.hpp"
 #include "core/volume/substitute.hpp"
 
@@ -73,6 +74,26 @@ void reply_with_plan(Call& call, const cluster::Mirror& mirror) {
   call.done(Data{pack(plan)});
 }
 
+// The damage may be in an earlier snapshot and hidden by a repair. `then` is called if the VDIs can read these objects.
+void read_damaged(Call& call, cluster::MirrorDamage damage, const std::function<void(Call&)>& then) {
+  while (!damage.objects.empty()) {
+    const auto [name, index] = damage.objects.back();
+    damage.objects.pop_back();
+    const cluster::Vdi* vdi = call.backend.state().find(name.text);
+    if (!vdi || index >= vdi->objects()) continue;
+    Waiting waiting;
+    waiting.what =
+        "this cluster has lost blocks since the demotion; promote the other cluster with --force and demote "
+        "it again, or use --force here and accept the loss. VDI " +
+        quoted(name.text);
+    waiting.then = [damage, then](Call& next, const Payload&) { read_damaged(next, damage, then); };
+    const auto length = static_cast<std::uint32_t>(cluster::bytes_in_object(vdi->size, index));
+    return call.io({IoRequest::Kind::read, vdi->vid, std::uint64_t{index} * limits::object_size, length, false, {}},
+                   std::move(waiting));
+  }
+  then(call);
+}
+
 }  // namespace
 
 void MirrorRequests::reply_after(std::optional<cluster::CommandBody> command, const std::string& action,
@@ -113,12 +134,16 @@ void MirrorRequests::on(const MirrorSync& request) {
 }
 
 void MirrorRequests::on(const MirrorPromote& request) {
-  const cluster::ControlMirror promote{{request.name}, MirrorAction::promote, request.force};
+  const cluster::Mirror* known = find_mirror(state(), request.name);
+  const bool verifies = known && known->promotable && known->is_damaged() && !request.force;
+  const cluster::ControlMirror promote{{request.name}, MirrorAction::promote, request.force, verifies};
   if (!call_.usable() || call_.refuses(objection(state(), promote))) return;
-  reply_after(promote, request.force ? "force the promotion of" : "promote", request.name,
-              [](Call& call, const cluster::Mirror& mirror) {
-                call.report(mirror_status(call.backend.state(), mirror, call.backend.wall_s()));
-              });
+  read_damaged(call_, verifies ? known->damage : cluster::MirrorDamage(), [promote](Call& next) {
+    MirrorRequests(next).reply_after(promote, promote.force ? "force the promotion of" : "promote", promote.name.text,
+                                     [](Call& call, const cluster::Mirror& mirror) {
+                                       call.report(mirror_status(call.backend.state(), mirror, call.backend.wall_s()));
+                                     });
+  });
 }
 
 void MirrorRequests::on(const MirrorDemote& request) {
