@@ -15,6 +15,7 @@ namespace {
 
 enum Step : std::uint64_t { read, written, spare_written, synced, linked };
 constexpr std::uint8_t max_tries = 3;  // a disk may read the next time what it could not
+constexpr const char* unreadable_drive = "it cannot be read";
 
 std::uint32_t short_drive_id(std::uint64_t id) { return static_cast<std::uint32_t>(id); }
 
@@ -82,7 +83,7 @@ void FurtherDisks::refuse(Entry& entry, std::string why) {
 }
 
 void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
-  if (done.status != Status::ok && done.status != Status::not_found) return refuse(entry, "it cannot be read");
+  if (done.status != Status::ok && done.status != Status::not_found) return refuse(entry, unreadable_drive);
   entry.state = State::labelling;
   const auto bytes = done.data.bytes();
   const auto make_new = [&] {
@@ -140,6 +141,12 @@ void FurtherDisks::judge_missing() {
     const auto is = [&](const Entry& entry) { return entry.id == record.id && entry.state < State::refused; };
     if (record.lost || std::ranges::any_of(entries_, is)) continue;
     record.lost = missing = true;
+    // Old levels record no paths. One failure must not be reported twice: by its number, and as an unreadable drive.
+    const auto unreadable = std::ranges::find_if(entries_, [&](const Entry& entry) {
+      return entry.why == unreadable_drive && !former_at(entry.path) &&
+             std::ranges::count(records, entry.path, &control::DiskRecord::path) == 0;
+    });
+    if (record.path.empty() && unreadable != entries_.end()) record.path = unreadable->path;
     remember({short_drive_id(record.id), record.path, record.use != control::DiskUse::leaving});
   }
   if (missing && identity_.level() < ranges_level && identity_.has_only_copies() && !forget_) {
