@@ -41,7 +41,10 @@ void World::watch_circumstances() {
     if (machine->running() && (!state || machine->node()->state().applied > state->applied))
       state = &machine->node()->state();
   if (!state || state->epochs.empty()) return;
-  const bool all_there = state->epochs.size() == 1 && std::ranges::all_of(nodes, &NodeMachine::running);
+  // The history can close without a paused or unreachable node, if that node has no objects yet.
+  const bool is_whole =
+      state->epochs.size() == 1 && std::ranges::all_of(state->epochs.back().members, &cluster::RingMember::up);
+  const bool all_there = is_whole && std::ranges::all_of(nodes, &NodeMachine::running);
   if (all_there) history_closed_at_ = now;
   if (now - history_closed_at_ >= long_wait) circumstances.long_absence_at = now + seconds(1);
   // Each of these can cost a copy on a node that is up.
@@ -60,11 +63,7 @@ void World::watch_circumstances() {
   if (absent > spares_) circumstances.too_few_until = now + seconds(1);
   constexpr FaultSet bad_data =
       damaging_faults & ~bit(FaultClass::sync_error) & ~bit(FaultClass::journal_rot) & ~bit(FaultClass::block_rot);
-  const auto is_whole = [&] {
-    return state->epochs.size() == 1 && std::ranges::all_of(state->epochs.back().members, &cluster::RingMember::up);
-  };
-  if ((circumstances.struck & bad_data) != 0 && (spares_ == 0 || !is_whole()))
-    circumstances.damage_without_spare = true;
+  if ((circumstances.struck & bad_data) != 0 && (spares_ == 0 || !is_whole)) circumstances.damage_without_spare = true;
 }
 
 void World::note_unanswered(OpClass kind, std::uint64_t first, std::uint64_t count, Time began) {

@@ -123,6 +123,7 @@ def seeds(jobs: int, long: bool) -> Iterator[Step]:
                Load.ONE_CPU, ("build sim",))
     yield Step("sim two clusters, repair during a conversion", f"{SIM} --protection --seed 31000680", Load.ONE_CPU,
                ("build sim",))
+    yield Step("sim removals with a small table", f"{SIM} --seed 31007049", Load.ONE_CPU, ("build sim",))
     yield Step("sim nfs, commit beside a refused write", f"{SERVICESIM} nfs --seed 2751", Load.ONE_CPU, ("build sim",))
 
 
