@@ -60,7 +60,6 @@ Next Rebuild::on_store(StoreDone&& done) {
 
 Next Rebuild::on_looked(const StoreDone& done) {
   if (done.status != Status::ok) fail(done.status);
-  if (sources_.size() < request_.redundancy.data) fail(Status::invalid);
   if (failure_ != Status::ok) return failed();
   Request& r = request_;
   ObjectInfo info = done.info;
@@ -77,10 +76,10 @@ Next Rebuild::on_looked(const StoreDone& done) {
     for (const StripAt& at : sources_) r.helpers.push_back(at.member);
     return {Next::Kind::repair};
   }
-  if (whole && info.version > r.version && info.version != r.previous) {
-    fail(Status::behind);
-    return failed();
-  }
+  // A repair needs no such check: without enough strips its blocks stay damaged, and peering continues.
+  if (sources_.size() < r.redundancy.data) fail(Status::invalid);
+  if (whole && info.version > r.version && info.version != r.previous) fail(Status::behind);
+  if (failure_ != Status::ok) return failed();
   r.incomplete = r.damaged || (info.exists && info.incomplete);
   r.previous = info.version;
   step_ = Step::asking;

@@ -121,8 +121,8 @@ def seeds(jobs: int, long: bool) -> Iterator[Step]:
                    "--gtest_filter='*FiftyNodesOutlast*'", Load.ONE_CPU, ("build sim",))
     yield Step("sim replay", f"{SIM} --replay sim/regressions/request-for-the-former-node-at-an-address.txt",
                Load.ONE_CPU, ("build sim",))
-    yield Step("sim two clusters, repair during a conversion", f"{SIM} --protection --seed 31000680", Load.ONE_CPU,
-               ("build sim",))
+    for name, seed in (("repair during a conversion", 31000680), ("damage without a spare strip", 32001822)):
+        yield Step(f"sim two clusters, {name}", f"{SIM} --protection --seed {seed}", Load.ONE_CPU, ("build sim",))
     yield Step("sim removals with a small table", f"{SIM} --seed 31007049", Load.ONE_CPU, ("build sim",))
     yield Step("sim nfs, commit beside a refused write", f"{SERVICESIM} nfs --seed 2751", Load.ONE_CPU, ("build sim",))
 
