@@ -234,14 +234,19 @@ std::uint64_t MirrorManifest::objects() const {
   return sum;
 }
 
-// A conversion pauses by itself, and a final transfer has a guest that waits for it.
+// A conversion pauses by itself, and a final transfer has a guest that waits for it. A cluster that only
+// receives mirrors has no guests to keep space for.
 bool spares_reserve(const State& state, Vid vid) {
   const Vdi* vdi = state.find(vid);
   if (state.level < repairs_level || !vdi || !is_staging(*vdi) || !vdi->is_disk() || vdi->successor != 0) return false;
-  return std::ranges::none_of(state.mirrors.by_name, [&](const auto& each) {
-    const MirrorTransfer& transfer = each.second.transfer;
-    return transfer.manifest.is_final && vdi->name.starts_with(mirror_tag(transfer.index) + "-");
+  const bool has_guests = std::ranges::any_of(state.live_disks(), [&](const auto& each) {
+    const Vdi& other = *state.find(each.second);
+    return other.owner != 0 && other.takes_writes() && !is_staging(other);
   });
+  return has_guests && std::ranges::none_of(state.mirrors.by_name, [&](const auto& each) {
+           const MirrorTransfer& transfer = each.second.transfer;
+           return transfer.manifest.is_final && vdi->name.starts_with(mirror_tag(transfer.index) + "-");
+         });
 }
 
 Objection transfer_ended() { return {Status::stale, "the transfer was superseded"}; }
