@@ -1,5 +1,5 @@
-// The files that dog reads: backups, the descriptions, pages and patches of `dog cluster snapshot`, and image headers. Each
-// is accepted or refused with a CommandError, on a stack as small as a fiber's.
+// The files that dog reads: backups, the descriptions, pages and patches of `dog cluster snapshot`, and image headers.
+// Each is accepted or refused with a CommandError, on a stack as small as a fiber's.
 //
 // Input: a byte that chooses the parser, then its text. With the high bit of that byte set, the first byte of the text
 // is repeated 30,000 times, which reaches deep nesting from a short input.
