@@ -62,11 +62,11 @@ void ReconnectingClient::on_connected(Time now, bool connected, const std::strin
 }
 
 std::span<std::byte> ReconnectingClient::receive_buffer() {
-  return client_ ? client_->receive_buffer() : std::span<std::byte>();
+  return takes_input() ? client_->receive_buffer() : std::span<std::byte>();
 }
 
 void ReconnectingClient::on_received(Time now, std::size_t n, ReconnectingEffects& fx) {
-  if (!client_) return;
+  if (!takes_input()) return;
   moved_at_ = now;
   if (state_ == State::negotiating && !std::exchange(heard_, true)) deadline_ = now + negotiation_limit;
   client_->on_received(n, client_effects_);
@@ -74,7 +74,7 @@ void ReconnectingClient::on_received(Time now, std::size_t n, ReconnectingEffect
 }
 
 void ReconnectingClient::on_stream_end(Time now, const std::string& problem, ReconnectingEffects& fx) {
-  if (client_) leave(now, problem, fx);
+  if (takes_input()) leave(now, problem, fx);
 }
 
 void ReconnectingClient::on_sent(Time now, std::size_t n) {

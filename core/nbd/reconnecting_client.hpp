@@ -139,6 +139,8 @@ class ReconnectingClient {
   void send_ready(Time now);
   template <typename F>
   void each_conflict(const Entry& entry, F&& f);
+  // After close(), the connection remains only for its last output.
+  bool takes_input() const { return client_ && !ended(); }
   bool asked() const { return opening_ || entries_.size() > 0; }
 
   const ReconnectingOptions options_;

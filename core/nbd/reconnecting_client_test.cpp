@@ -340,6 +340,20 @@ TEST(ReconnectingClient, WithoutReconnectingTheFirstEndIsTheEnd) {
   EXPECT_EQ(world.dialled.size(), 2u);
 }
 
+// The driver closes the stream in a later turn, and may report events of it until then.
+TEST(ReconnectingClient, IgnoresTheStreamAfterClose) {
+  for (const bool breaks : {false, true}) {
+    World world({.export_name = "disk", .gateways = 2});
+    world.open();
+    const auto id = world.write(0, "in flight");
+    world.client.close(world.fx);
+    breaks ? world.break_stream() : world.settle();
+    EXPECT_EQ(world.answers.at(id).status, Status::unavailable);
+    EXPECT_TRUE(world.client.ended());
+    EXPECT_EQ(world.dialled.size(), 1u);
+  }
+}
+
 TEST(ReconnectingClient, RefusesWhatNoGatewayWouldTake) {
   World world({.export_name = "disk"});
   world.open();
