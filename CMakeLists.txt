@@ -402,6 +402,9 @@ foreach(target ${targets})
   elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")  # these give false alarms at -O1
     target_compile_options(${target} PRIVATE -Wno-stringop-overread -Wno-maybe-uninitialized)
   endif()
+  if(target STREQUAL "core_gateway")  # a false alarm where GCC inlines the move of a Boost small_vector
+    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overread>)
+  endif()
   if(SD_FUZZ AND target MATCHES "^(core_.*|fuzz_.*|runtime_backup|runtime_bucket|options|legacy)$")
     target_compile_options(${target} PRIVATE -fsanitize=fuzzer-no-link)
   endif()

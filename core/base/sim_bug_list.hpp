@@ -130,6 +130,11 @@
   X(remember_lost_entries, "an owner goes by index entries that all members have lost with their power")              \
   X(copy_over_own, "a copy of what an ancestor holds overwrites what the disk has written there itself")              \
   X(forget_own_blocks, "what was written to an object that lacks pieces is read from the ancestor all the same")      \
+  X(zeros_stay_shared, "a block of zeros is written to a missing piece of an erasure-coded object")                   \
+  X(unsure_is_own, "a block of an absent strip counts as written if its row is allocated")                            \
+  X(widen_under_write, "a partial write reads the rest of its block while another write to it is in flight")          \
+  X(zero_before_entry, "a trim frees a written block before its piece is durably present")                            \
+  X(fua_unsynced, "a replica acknowledges an FUA write without a sync")                                               \
   X(forget_before_cut, "a write that comes again after a snapshot is not looked up in the snapshot")                  \
   X(release_shared, "a deleted snapshot gives back what its children still share")                                    \
   X(punch_seen, "a deleted snapshot trims blocks that one of its children still reads")                               \

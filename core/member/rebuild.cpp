@@ -244,8 +244,7 @@ void Rebuild::put(Chunk& chunk) {
   if (!may_store(chunk.number, present)) return;
   LostBlocks gone;
   gone.mask = lost;
-  // Nobody knows what they held. There will be a hole, and this is not the checksum of zeros: reads find it wrong.
-  gone.crc.fill(0x5eedb10c);
+  gone.crc.fill(LostBlocks::unknown_crc);
   if (lost != 0) {
     Damage damage;
     damage.chunk = chunk.number;

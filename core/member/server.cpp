@@ -217,7 +217,7 @@ void Server::begin(std::uint64_t id, Served& served) {
 void Server::write(std::uint64_t id, Served& served) {
   Request& r = served.request;
   StoreEffects& out = context_.out->store;
-  served.step = r.fua ? Step::then_flush : Step::done;
+  served.step = r.fua && !SD_BUG(fua_unsynced) ? Step::then_flush : Step::done;
   const bool all_lost = r.op == Request::Op::write && r.damaged && r.previous == Version{};
   if (const std::uint32_t blocks = all_lost ? blocks_of(context_.state, {r.oid, r.strip}) : 0; blocks > 0) {
     if (context_.note_unreadable(r.oid)) context_.stats.lost_blocks += blocks;  // it may be repeated
@@ -262,14 +262,19 @@ void Server::remove_strip(std::uint64_t id, Served& served) {
 }
 
 // As a read would answer.
-void Server::take_block_map(StoreDone& done) const {
+void Server::take_block_map(const Request& request, StoreDone& done) const {
+  const bool of_contents = request.strip != 0 && request.length == peer::content_map_bytes;
+  if (of_contents) {
+    done.info.version = Context::newest(done);
+    done.info.exists = Context::is_here(done);
+  }
   if (!done.info.exists || done.info.incomplete) {
     done.status = done.info.exists ? Status::behind : Status::not_found;
     return;
   }
   std::string bits;
   Writer writer(bits);
-  for (const std::uint64_t word : done.bitmap) writer.u64(word);
+  for (const std::uint64_t word : of_contents ? done.contents : done.bitmap) writer.u64(word);
   done.data.push_back(context_.pool.copy_of(bits));
 }
 
@@ -277,7 +282,7 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
   const Request& r = served.request;
   switch (served.step) {
     case Step::done:
-      if (r.blocks && done.status == Status::ok) take_block_map(done);
+      if (r.blocks && done.status == Status::ok) take_block_map(r, done);
       if (r.op == Request::Op::read && done.info.incomplete) context_.tell_owner(id, r);
       answer(served, done.status, done);
       return true;
@@ -398,7 +403,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }
   if (r.op == Op::flush) reply.blind_through = context_.blind_through(ObjectRange::of(r.vid), false);
-  if (changes(r) || r.op == Op::read) context_.throttle.on_served(context_.now - served.began);
+  if ((changes(r) && !r.fua) || r.op == Op::read) context_.throttle.on_served(context_.now - served.began);
   if (reply.blind_through != 0 && context_.state.level < lost_disk_level) reply.chunks = reply.blind_through;
   if (status == Status::ok && (r.op == Op::query || r.op == Op::fetch_info)) reply.recent = done.recent;
   if (status == Status::ok && r.op == Op::query)

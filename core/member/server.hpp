@@ -39,7 +39,7 @@ class Server {
   bool next_strip(std::uint64_t id, Served& served, StoreDone&& done);
   void on_looked_before_write(std::uint64_t id, Served& served, const StoreDone& done);
   bool on_looked_for_puller(std::uint64_t id, Served& served, StoreDone& done);
-  void take_block_map(StoreDone& done) const;
+  void take_block_map(const Request& request, StoreDone& done) const;
   void answer(Served& served, Status status, const StoreDone& done);
   void answer_fetch(const Request& request, const StoreDone& done, Reply& reply) const;
 

@@ -88,7 +88,7 @@ LatencyWatch::Kind LatencyWatch::kind_of(const peer::ObjectRequest& request) {
   switch (request.op) {
     case Op::read: return reads;
     case Op::write:
-    case Op::zero: return writes;
+    case Op::zero: return request.fua ? flushes : writes;
     case Op::flush: return flushes;
     case Op::query: return queries;
     default: return kinds;

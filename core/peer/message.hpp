@@ -182,6 +182,8 @@ inline constexpr std::uint8_t max_strips = 30;
 inline constexpr std::size_t max_have = 2 * limits::blocks_per_chunk;
 // Which machine of the asking node wants to know; comes back in the answer, which goes to that machine.
 enum class Asker : std::uint8_t { owner, member, collector, purge, scrub, stop };
+// From coded_blocks_level on, a read of a strip's `blocks` with this `length` is answered with StoreDone::contents.
+inline constexpr std::uint32_t content_map_bytes = 2 * limits::blocks_per_object / 8;
 // An owner's (or a re-synchronising member's) request about one object, and its answer. `generation` fences: see
 // cluster::State.
 struct ObjectRequest {

@@ -311,6 +311,12 @@ bool make_fit(Context& context, const Object& object, Op& op) {
 std::unique_ptr<CodedIo> plan(const Object& object, const Op& op, bool empty) {
   auto io = std::make_unique<CodedIo>();
   const ec::Geometry geometry(object.redundancy);
+  if (op.blocks) {
+    io->row_end = geometry.strip_size();
+    if (!take_rows(object, op, *io)) return nullptr;
+    for (CodedIo::Part& part : io->parts) part.range.length = peer::content_map_bytes;
+    return io;
+  }
   const std::vector<ec::StripRange> touched = geometry.ranges(op.offset, op.length);
   set_rows(touched, *io);
   io->whole_rows = op.row_strips != 0;
@@ -364,6 +370,28 @@ Payload assemble(const Context& context, const Object& object, const Op& op) {
     });
   }
   return out;
+}
+
+// A row that none of the parts has allocated is zeros in all strips.
+Payload join_maps(const Context& context, const Object& object, const Op& op) {
+  constexpr std::uint32_t second_map = limits::blocks_per_object;
+  const auto test = [](const CodedIo::Part& part, std::uint32_t bit) {
+    return (part.bytes.data()[bit / 8] >> bit % 8 & std::byte{1}) != std::byte{0};
+  };
+  Slice maps = context.pool.zeros(peer::content_map_bytes);
+  const auto set = [&](std::uint32_t bit) { maps.mutable_data()[bit / 8] |= std::byte{1} << bit % 8; };
+  const std::vector<CodedIo::Part>& parts = op.coded->parts;
+  ec::Layout(ec::policy_of(object.redundancy)).for_each_piece(0, object_size, [&](const ec::StripPiece& unit) {
+    const auto own = std::ranges::find_if(parts, [&](const auto& part) { return part.range.strip == unit.strip + 1; });
+    for (std::uint32_t at = 0; at < unit.length; at += block_size) {
+      const std::uint32_t row = (unit.strip_offset + at) / block_size, block = (unit.range_offset + at) / block_size;
+      const auto has_row = [&](const CodedIo::Part& part) { return test(part, row); };
+      if (own == parts.end() ? std::ranges::none_of(parts, has_row) : !has_row(*own)) continue;
+      set(block);
+      if (own == parts.end() ? !SD_BUG(unsure_is_own) : !test(*own, second_map + row)) set(second_map + block);
+    }
+  });
+  return {std::move(maps)};
 }
 
 void make_fragments(const Context& context, const Object& object, Op& op) {

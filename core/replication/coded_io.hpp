@@ -68,6 +68,10 @@ bool conflict(const Op& op, const Op& under_way);
 // Of a read whose parts are all here: the range that was asked for, as slices of the parts.
 Payload assemble(const Context& context, const Object& object, const Op& op);
 
+// Likewise of a read of `blocks`: a map of the object's blocks that may hold something other than zeros, and then a map
+// of those among them for which only a read can tell.
+Payload join_maps(const Context& context, const Object& object, const Op& op);
+
 // Of a write whose parts are all here: what each strip is sent.
 void make_fragments(const Context& context, const Object& object, Op& op);
 

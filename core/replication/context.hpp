@@ -61,6 +61,9 @@ struct Op {
       own_blocks,   // see volume/own_blocks.hpp
       copied_over,  // likewise, for a copy of what an ancestor holds
       block_map,    // likewise, for the client's operation `io`
+      probe,        // reads unsure blocks for the operation `io`
+      copy_probe,   // likewise, for a copy
+      edge,         // see volume/partial_writes.hpp
       copy_up,
       verify,
       removal,
@@ -94,8 +97,10 @@ struct Op {
   bool trims = false;             // write, zero: ObjectRequest::trims
   bool exactly_once = false;      // write, zero, recall: made at retries_level
   bool loses = false;  // zero of a whole new object: its blocks are lost instead. Ends with not_found if it is not new
-  std::uint16_t row_strips = 0;     // write: see IoRequest
-  std::uint32_t copied_pieces = 0;  // write: these stay missing, but the blocks at its ends need no copy
+  std::uint16_t row_strips = 0;  // write: see IoRequest
+  bool needs_pieces = false;     // write: the pieces that it touches must be present first
+  bool by_own_blocks = false;    // read: it went to the VDI's own object because of volume/own_blocks.hpp
+  bool fua = false;              // write, zero: the replicas sync before they reply
   Payload payload;
   Origin origin;
   Attempt attempt = Attempt::any;
@@ -120,6 +125,8 @@ class OpOwner {
   virtual void restored(Oid oid) = 0;
   // Peering has found that the object may hold no data.
   virtual void found_empty(Oid) {}
+  // Peering has chosen a version, perhaps without writes that were not flushed.
+  virtual void peered(Oid) {}
 
  protected:
   ~OpOwner() = default;

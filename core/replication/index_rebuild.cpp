@@ -32,7 +32,7 @@ ActingSet IndexRebuild::next_step() {
       }
     if (std::popcount(strips) < context_.data_redundancy.data) {
       add_unlisted();
-    } else if (context_.code && shared_pieces() != 0) {
+    } else if (needs_strip_maps()) {
       mapping_ = true;
       return holders;
     } else {
@@ -80,6 +80,10 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
   return true;
 }
 
+bool IndexRebuild::needs_strip_maps() const {
+  return context_.code && context_.state.level < coded_blocks_level && shared_pieces() != 0;
+}
+
 // A block of any strip shows that its stripe was written. One stripe that spans two pieces proves neither.
 void IndexRebuild::note_pieces(std::string_view strip_blocks) {
   const ec::Geometry geometry(context_.data_redundancy);
@@ -115,7 +119,7 @@ void IndexRebuild::add_unlisted() {
     add(0, 0);
   else if (outcome == Verdict::Outcome::given_up)
     add(0, limits::lost_entry);
-  else if (context_.code && shared_pieces() != 0)
+  else if (needs_strip_maps())
     blocked_ = true;
   else
     add(context_.vid, shared_pieces());  // left to its own peering

@@ -26,6 +26,7 @@ class IndexRebuild {
   Oid oid() const { return Oid::data(context_.vid, static_cast<std::uint32_t>(next_)); }
   ActingSet begin_listing();
   std::uint32_t shared_pieces() const;
+  bool needs_strip_maps() const;
   void add_unlisted();
   void add(Vid owner, std::uint32_t missing);
   void note_pieces(std::string_view strip_blocks);

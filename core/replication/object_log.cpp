@@ -415,13 +415,17 @@ void ObjectLog::peer(Object& object) {
 void ObjectLog::act(Object& object, Peering::Next next) {
   switch (next.kind) {
     case Peering::Next::Kind::go_on: return;
-    case Peering::Next::Kind::ready: ready(object); return;
+    case Peering::Next::Kind::ready:
+      context_.owner.peered(object.oid);
+      ready(object);
+      return;
     case Peering::Next::Kind::again: postpone(object); return;
     case Peering::Next::Kind::fail:
       postpone(object);
       fail_waiting(object, next.status);
       return;
     case Peering::Next::Kind::reads_only:
+      context_.owner.peered(object.oid);
       postpone(object);
       pump_reads(object);
       return;

@@ -232,6 +232,7 @@ void Reads::send_parts(const Object& object, std::uint64_t id, Op& op) {
     request.strip = part.range.strip;
     request.offset = part.range.offset;
     request.length = part.range.length;
+    request.blocks = op.blocks;
     context_.send(part.member, std::move(request));
   }
 }
@@ -267,7 +268,7 @@ void Reads::on_part(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
   if (std::ranges::none_of(op.coded->parts, awaits)) take(op.waiting_for, from);
   if (!op.coded->complete()) return;
   if (op.kind == Op::Kind::read) {
-    on_read_data(id, op, coded::assemble(context_, object, op));
+    on_read_data(id, op, op.blocks ? coded::join_maps(context_, object, op) : coded::assemble(context_, object, op));
     queues_.pump(object);  // writes may have waited for it
     return;
   }

@@ -62,6 +62,7 @@ void Writes::send(const Object& object, std::uint64_t id, const Op& op, NodeId m
   request.length = op.length;
   request.origin = op.origin;
   request.trims = op.trims;
+  request.fua = op.fua;
   if (object.redundancy.coded())
     fill_fragment(object, op, member, request);
   else
@@ -113,7 +114,7 @@ void Writes::on_reply(std::uint64_t id, Op& op, NodeId from, const Reply& reply)
 }
 
 void Writes::on_acknowledged(Object& object, std::uint64_t id, NodeId from) {
-  add_sorted(context_.dirty, from);
+  if (!context_.ops.find(id)->fua) add_sorted(context_.dirty, from);
   // A member holds a prefix of the object's history, so this answer is one to all writes before as well.
   for (const std::uint64_t earlier : object.writes) {
     take(context_.ops.find(earlier)->waiting_for, from);

@@ -282,6 +282,7 @@ Executed Operations::execute(Object& o, Op& op) {
     case OpKind::map:
       context_.finish(op.ticket, Status::ok, info_of(o));
       context_.fx->done.back().bitmap.assign(o.meta.allocated.begin(), o.meta.allocated.end());
+      if (o.key.strip != 0) describe_newest(o, context_.fx->done.back());
       return Executed::done;
     case OpKind::chunks_since: answer_chunks_since(o, op); return Executed::done;
     default: break;

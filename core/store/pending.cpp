@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/assert.hpp"
+#include "core/base/crc32c.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/store/layout.hpp"
@@ -159,6 +160,27 @@ Version newest_version(const Object& o) { return o.pending.empty() ? o.meta.vers
 bool newest_is_allocated(const Object& o, std::uint32_t block) {
   const PendingPart* part = newest_part(o, block);
   return part ? part->record.kind == journal::Kind::write : o.meta.is_allocated(block);
+}
+
+void describe_newest(const Object& o, StoreDone& done) {
+  BlockMap allocated = o.meta.allocated;
+  auto crcs = o.meta.block_crc;
+  for (const PendingUpdate& update : o.pending) {
+    done.pending.push_back({update.version, update.origin});
+    for (const PendingPart& part : update.parts) {
+      const journal::Record& record = part.record;
+      const bool writes = record.kind == journal::Kind::write;
+      set_blocks(allocated, record.first, record.count, writes);
+      for (std::uint32_t i = 0; writes && i < record.count; ++i)
+        crcs[record.first + i] = record.direct ? part.direct_data().checksum(i) : part.crcs[i];
+    }
+  }
+  BlockMap not_zero = allocated;
+  const std::uint32_t of_zeros = crc32c_of_zero_block();
+  for (std::uint32_t block = 0; block < crcs.size(); ++block)
+    if (crcs[block] == of_zeros || crcs[block] == LostBlocks::unknown_crc) set_blocks(not_zero, block, 1, false);
+  done.contents.assign(allocated.begin(), allocated.end());
+  done.contents.insert(done.contents.end(), not_zero.begin(), not_zero.end());
 }
 
 bool is_pending(const Object& o, Version version) {

@@ -176,8 +176,11 @@ struct StoreDone {
   std::uint16_t damaged_blocks = 0;
   std::vector<std::uint32_t> damaged_crcs;  // ... and the checksums that those should have, in order
   std::vector<std::uint64_t> bitmap;        // map: 16 words; bit b % 64 of word b / 64 = block b is allocated
-  RecentWrites recent;                      // query, chunks_since: of what is settled
-  // query: what is not settled, oldest first, at most max_pending. A member can be at version V of an object if V is
+  // map of a strip, with its pending updates: the allocated blocks, then those whose checksum proves that they are not
+  // all zeros
+  std::vector<std::uint64_t> contents;
+  RecentWrites recent;  // query, chunks_since: of what is settled
+  // query, map: what is not settled, oldest first, at most max_pending. A member can be at version V of an object if V is
   // settled or among these.
   std::vector<PendingVersion> pending;
   // prepare, busy: some objects that take the room, others each time, with the oldest version that is pending
@@ -188,6 +191,8 @@ struct StoreDone {
 // Blocks of a chunk whose contents nobody has any more. Reads of them answer damaged, until they are overwritten whole
 // or repaired.
 struct LostBlocks {
+  // Stands for a checksum that is unknown. It is not that of zeros, so reading the hole fails.
+  static constexpr std::uint32_t unknown_crc = 0x5eedb10c;
   std::uint16_t mask = 0;
   std::array<std::uint32_t, limits::blocks_per_chunk> crc{};  // by block of the chunk: what it should have
 };

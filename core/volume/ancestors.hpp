@@ -26,13 +26,14 @@ class Ancestors {
     enum class Why : std::uint8_t {
       read,    // about: an operation
       recall,  // likewise
+      span,    // several operations: see SharedReads
       page,    // of the index
       copy,    // a data object
       layer,   // likewise
     } why{};
     std::uint64_t about = 0;
-    Vid from = 0;              // read, copy: which ancestor
-    std::uint32_t offset = 0;  // copy: within the object
+    Vid from = 0;              // read, span, copy: which ancestor
+    std::uint32_t offset = 0;  // span, copy: within the object
   };
 
   explicit Ancestors(const replication::Context& context) : context_(context) { on_state(); }

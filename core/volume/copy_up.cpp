@@ -179,15 +179,26 @@ bool CopyUps::on_cleared(std::uint32_t index) {
   return true;
 }
 
-void CopyUps::on_looked(std::uint32_t index, Status status, const OwnBlocks::Blocks& blocks) {
+void CopyUps::on_looked(std::uint32_t index, Status status, const Payload& maps) {
   Copy* copy = find(index, Stage::looking);
   if (!copy) return;
+  copy->own = OwnBlocks::decode(maps);
+  copy->unsure = OwnBlocks::decode_unsure(maps) & (blocks_of(copy->wanted) | copy->singles) & ~copy->trimmed;
+  on_probed(index, status, {});
+}
+
+void CopyUps::on_probed(std::uint32_t index, Status status, const Probed& probed) {
+  Copy* copy = find(index, Stage::looking);
+  if (!copy) return;
+  copy->own &= ~probed.zeros;
+  copy->unsure &= ~probed.read;
   if (status != Status::ok) {
     failed(index, *copy, status);
   } else if (outdated(*copy)) {
     begin_anew(*copy);
+  } else if (copy->unsure.any()) {
+    start_probe(context_, objects_, {.purpose = Op::Cause::Purpose::copy_probe, .entry = index}, copy->unsure);
   } else {
-    copy->own = blocks;
     copy_pieces(index, *copy);
   }
 }
@@ -272,7 +283,7 @@ void CopyUps::on_read(std::uint32_t index, std::uint32_t offset, Status status, 
   if (copy->status == Status::ok) copy->status = status;
   if (copy->status == Status::ok && !outdated(*copy)) {
     const Slice data = joined(payload, context_.pool);
-    if (copy->singles.test(offset / limits::block_size))
+    if (copy->singles.test(offset / limits::block_size) && !context_.code)
       store(index, *copy, offset, data);
     else
       for (const Run& run : runs_to_copy(data.bytes(), offset / limits::block_size, copy->own))
@@ -282,6 +293,7 @@ void CopyUps::on_read(std::uint32_t index, std::uint32_t offset, Status status, 
 }
 
 void CopyUps::store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice data) {
+  if (context_.code && is_zero(data.bytes())) return;  // it would not be an own block
   Op op;
   op.kind = Op::Kind::write;
   op.cause.purpose = Op::Cause::Purpose::copy_up;
@@ -302,7 +314,15 @@ void CopyUps::on_stored(std::uint32_t index, Status status) {
   go_on(index, *copy);
 }
 
+bool CopyUps::flushes_entry(std::uint32_t index) {
+  Copy* copy = find(index, Stage::entering);
+  if (!copy || !copy->covers_own || std::exchange(copy->entry_flush_begun, true)) return false;
+  host_.flush(index);
+  return true;
+}
+
 void CopyUps::on_flushed(std::uint32_t index, bool ok) {
+  if (find(index, Stage::entering)) return host_.entry_flushed(index, ok ? Status::ok : Status::io_error);
   Copy* copy = find(index, Stage::flushing);
   if (!copy) return;
   if (!ok)
@@ -318,10 +338,12 @@ void CopyUps::enter(std::uint32_t index, Copy& copy) {
     SD_SOMETIMES(!copy.fresh, piece_copied_later);
     copy.gaps.unreadable &= ~copy.trimmed;
     copy.gaps.pieces = pieces_of(copy.gaps.unreadable) & copy.wanted;
+    copy.covers_own = (copy.own & blocks_of(copy.wanted | copy.zeros)).any() && !SD_BUG(zero_before_entry);
     copy.made.missing &= ~(copy.wanted | copy.zeros) | copy.gaps.pieces;
     if (copy.made.missing == 0 || SD_BUG(copy_partly)) copy.made = {context_.vid};
   }
   copy.stage = Stage::entering;
+  copy.entry_flush_begun = false;
   host_.enter(index, copy.made);
 }
 

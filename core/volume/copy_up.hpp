@@ -6,7 +6,7 @@
 //           -> looking, if it is not ----------/                         a failure: (spoilt -> cleaning, if it is new)
 //
 // Most writes need no copy: blocks that are written whole are the disk's own at once (own_blocks.hpp). What is left are
-// writes of a part of a block, trims, and objects that are to be whole.
+// trims, objects that are to be whole and, with erasure coding, blocks of zeros.
 //
 // What is copied is what clients see there in any case, from the ancestor, who never changes. So whatever an attempt
 // leaves behind does no harm. But the index says that a piece is missing until it is complete and durable at all
@@ -25,6 +25,7 @@
 
 #include "core/replication/object_log.hpp"
 #include "core/volume/ancestors.hpp"
+#include "core/volume/probe.hpp"
 #include "core/volume/substitute.hpp"
 
 namespace sd::volume_detail {
@@ -40,10 +41,11 @@ class CopyUps {
   // Does what is asked for, and says when it is done, perhaps at once.
   class Host {
    public:
-    virtual void clear(std::uint32_t index) = 0;                       // -> on_cleared
-    virtual void look(std::uint32_t index) = 0;                        // -> on_looked
-    virtual void flush(std::uint32_t index) = 0;                       // -> on_flushed
-    virtual void enter(std::uint32_t index, const Known& object) = 0;  // -> on_entered
+    virtual void clear(std::uint32_t index) = 0;                         // -> on_cleared
+    virtual void look(std::uint32_t index) = 0;                          // -> on_looked
+    virtual void flush(std::uint32_t index) = 0;                         // -> on_flushed
+    virtual void enter(std::uint32_t index, const Known& object) = 0;    // -> on_entered
+    virtual void entry_flushed(std::uint32_t index, Status status) = 0;  // see flushes_entry
     // What waited for the object fails.
     virtual void fail(std::uint32_t index, Status status) = 0;
 
@@ -71,10 +73,14 @@ class CopyUps {
   // False: no copy is being made of this object.
   bool on_cleared(std::uint32_t index);
   // Which blocks the disk's object holds, with all that was written to it so far.
-  void on_looked(std::uint32_t index, Status status, const OwnBlocks::Blocks& blocks);
+  void on_looked(std::uint32_t index, Status status, const Payload& maps);
+  void on_probed(std::uint32_t index, Status status, const Probed& probed);
   void on_read(std::uint32_t index, std::uint32_t offset, Status status, const Payload& payload);
   void on_stored(std::uint32_t index, Status status);
   void on_flushed(std::uint32_t index, bool ok);
+  // The entry was written. True if it must be flushed before it counts: own blocks may become holes afterwards, and
+  // without the entry those would show the ancestor's data.
+  bool flushes_entry(std::uint32_t index);
   void on_entered(std::uint32_t index, bool ok);
   void on_generation();
   // An entry is to be written again, sooner or later; now, this one.
@@ -120,13 +126,16 @@ class CopyUps {
     bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
     bool lost = false;            // renews, but the entry is a lost one
     bool for_trim = false;
-    Vid from = 0;                                // who has what is missing
-    Known made;                                  // what the object will be
-    Pieces wanted = 0;                           // to be copied
-    Pieces zeros = 0;                            // to be all zeros, unless they are wanted
-    Blocks singles;                              // to be copied, although their pieces stay missing
-    Blocks left;                                 // to be copied, not begun yet
-    OwnBlocks::Blocks own;                       // of the object: these are not copied over
+    Vid from = 0;             // who has what is missing
+    Known made;               // what the object will be
+    Pieces wanted = 0;        // to be copied
+    Pieces zeros = 0;         // to be all zeros, unless they are wanted
+    Blocks singles;           // to be copied, although their pieces stay missing
+    Blocks left;              // to be copied, not begun yet
+    OwnBlocks::Blocks own;    // of the object: these are not copied over
+    Blocks unsure;            // of those
+    bool covers_own = false;  // a piece with own blocks becomes present
+    bool entry_flush_begun = false;
     std::uint64_t generation = 0;                // in which it is made
     Time enter_at = 0;                           // uncertain: when the entry is to be written again
     std::uint32_t parts = 0;                     // reads and writes under way, and whoever begins some

@@ -24,6 +24,8 @@ class Flushes {
   std::vector<std::uint64_t> on_generation();
   void send(std::uint64_t id, replication::Op& op);
   bool wait_for(NodeId member) const;
+  // A flush would have nothing to wait for.
+  bool all_synced() const { return ops_.empty() && context_.dirty.empty(); }
   void clear() { ops_.clear(); }
 
  private:

@@ -15,13 +15,6 @@ using replication::Op;
 namespace {
 constexpr std::size_t max_pages = 4096;  // in memory, at most 32 MB: the index of 8 TB
 
-// Those with a block of which the range is only a part.
-Pieces pieces_torn(std::uint32_t offset, std::uint32_t length) {
-  const std::uint32_t end = offset + length;
-  return (offset % limits::block_size != 0 ? pieces_touched(offset, 1) : 0) |
-         (end % limits::block_size != 0 ? pieces_touched(end - 1, 1) : 0);
-}
-
 Blocks blocks_covered(std::uint32_t offset, std::uint32_t length) {
   const std::uint32_t first = (offset + limits::block_size - 1) / limits::block_size;
   return blocks_between(first, (offset + length) / limits::block_size);
@@ -126,10 +119,16 @@ Vid Index::source(std::uint32_t index) const {
   return object.owner == context_.vid ? object.base : object.owner;
 }
 
+// Those that must be present before the operation runs.
+Pieces Index::pieces_needed(const Op& op) const {
+  if (op.kind != Op::Kind::write || !takes_blocks() || op.needs_pieces) return pieces_touched(op.offset, op.length);
+  return context_.code && !SD_BUG(zeros_stay_shared) ? pieces_of(blocks_of_zeros(op.offset, op.payload.front())) : 0;
+}
+
 bool Index::may_write(const Op& op) const {
   const std::uint32_t index = op.cause.entry;
   return takes_blocks() && has_own(index) && !copies_.has(index) &&
-         (map_.object(index).missing & pieces_torn(op.offset, op.length) & ~op.copied_pieces) == 0;
+         (map_.object(index).missing & pieces_needed(op)) == 0;
 }
 
 // A trim that reaches the end of what is shared leaves nothing to be copied behind it.
@@ -151,10 +150,8 @@ void Index::write_entry(std::uint32_t index, std::uint64_t id) {
   // must be finished that way, or the two writers would undo each other.
   const ObjectMap::Object known = map_.object(index);
   if (copies_.has(index) || (idle && (known.owner != 0 || is_trimmed(index)))) {
-    const Pieces touched = op.kind == Op::Kind::write && takes_blocks() ? pieces_torn(op.offset, op.length)
-                                                                        : pieces_touched(op.offset, op.length);
     const Pieces zeros = op.kind == Op::Kind::zero ? pieces_covered(op.offset, trimmed_length(op)) : 0;
-    copies_.want(index, known, touched & ~zeros, zeros);
+    copies_.want(index, known, pieces_needed(op) & ~zeros, zeros);
     if (op.trims) copies_.set_for_trim(index, blocks_covered(op.offset, op.kind == Op::Kind::zero ? op.length : 0));
     return;
   }
@@ -266,22 +263,18 @@ void Index::end_drop(std::uint32_t index, const Drop& drop, Status status) {
 // False if the operation needs an unreadable block. Otherwise it is prepared to run in pieces that stay missing.
 bool Index::can_go_around(Op& op, const CopyUps::Gaps& gaps) const {
   if (op.kind != Op::Kind::write && op.kind != Op::Kind::zero) return false;
-  if ((pieces_touched(op.offset, op.length) & gaps.pieces) == 0) return true;
-  const Blocks needed = gaps.unreadable & ~blocks_covered(op.offset, op.length);
-  if (!takes_blocks() || needed.test(op.offset / limits::block_size) ||
-      needed.test((op.offset + op.length - 1) / limits::block_size))
-    return false;
-  op.copied_pieces |= gaps.pieces;
-  if (op.kind == Op::Kind::zero) {  // a hole would not hide the ancestor's data
-    op.kind = Op::Kind::write;
-    op.trims = false;
-    op.payload.push_back(context_.pool.zeros(op.length));
-  }
+  if ((pieces_needed(op) & gaps.pieces) == 0) return true;
+  if (!takes_blocks() || context_.code) return false;
+  // It is a trim, and a hole would not hide the ancestor's data.
+  op.kind = Op::Kind::write;
+  op.trims = false;
+  op.payload.push_back(context_.pool.zeros(op.length));
   return true;
 }
 
 void Index::on_entry_written(std::uint32_t index, Status status) {
   const bool ok = status == Status::ok;
+  if (ok && copies_.flushes_entry(index)) return;
   const ObjectMap::Object* copied = copies_.entering(index);
   const ObjectMap::Object written = copied ? *copied : ObjectMap::Object{context_.vid};
   const CopyUps::Gaps gaps = copied ? copies_.gaps(index) : CopyUps::Gaps{};

@@ -54,10 +54,11 @@ class Index final : private CopyUps::Host {
   // Of the range within this object: the pieces that are an ancestor's, who is source().
   Pieces shared(std::uint32_t index, std::uint32_t offset, std::uint32_t length) const;
   Vid source(std::uint32_t index) const;
-  // Blocks that the disk has written are its own, also in pieces that are shared (own_blocks.hpp). A strip cannot say
-  // which it holds, and owners of earlier releases do not ask.
-  bool takes_blocks() const { return !context_.code && context_.state.level >= own_blocks_level; }
-  // The write may go to the disk's own object, though that lacks some of these pieces.
+  // Blocks that the disk has written are its own, also in pieces that are shared (own_blocks.hpp).
+  // Owners of earlier releases do not ask.
+  bool takes_blocks() const { return context_.state.level >= (context_.code ? coded_blocks_level : own_blocks_level); }
+  // The write may go to the disk's own object, though that lacks some of these pieces. If it has partial
+  // blocks there, it must be widened first (partial_writes.hpp).
   bool may_write(const replication::Op& op) const;
   // Likewise, or it may have one soon.
   bool may_have_own(std::uint32_t index) const { return has_own(index) || copies_.may_exist(index); }
@@ -122,6 +123,7 @@ class Index final : private CopyUps::Host {
   ObjectMap::Object entry_after(Drop::Of of) const;
   void end_drop(std::uint32_t index, const Drop& drop, Status status);
   std::uint32_t trimmed_length(const replication::Op& op) const;
+  Pieces pieces_needed(const replication::Op& op) const;
   bool can_go_around(replication::Op& op, const CopyUps::Gaps& gaps) const;
   void set_entry(std::uint32_t index);
   void write_to_index(std::uint32_t index, const ObjectMap::Object& object, replication::Op::Cause::Purpose purpose);
@@ -133,6 +135,7 @@ class Index final : private CopyUps::Host {
   void look(std::uint32_t index) override;
   void flush(std::uint32_t index) override { waiters_.flush_copy(index); }
   void enter(std::uint32_t index, const ObjectMap::Object& object) override;
+  void entry_flushed(std::uint32_t index, Status status) override { on_entry_written(index, status); }
   void fail(std::uint32_t index, Status status) override;
 
   replication::Context& context_;

@@ -3,11 +3,25 @@
 #include <bit>
 
 #include "core/base/codec.hpp"
+#include "core/base/runs.hpp"
 
 namespace sd {
 
 Blocks blocks_between(std::uint32_t first, std::uint32_t end) {
   return end <= first ? Blocks{} : ~Blocks{} >> (limits::blocks_per_object - (end - first)) << first;
+}
+
+Blocks blocks_touched(std::uint32_t offset, std::uint32_t length) {
+  return blocks_between(offset / limits::block_size, (offset + length + limits::block_size - 1) / limits::block_size);
+}
+
+Blocks blocks_of_zeros(std::uint32_t offset, const Slice& data) {
+  using limits::block_size;
+  Blocks zeros;
+  for (std::size_t at = (block_size - offset % block_size) % block_size; at + block_size <= data.size();
+       at += block_size)
+    if (is_zero(data.bytes().subspan(at, block_size))) zeros.set((offset + at) / block_size);
+  return zeros;
 }
 
 Blocks blocks_of(Pieces pieces) {

@@ -13,6 +13,10 @@ inline constexpr std::uint32_t blocks_per_piece = limits::piece_size / limits::b
 
 // The blocks [first, end).
 Blocks blocks_between(std::uint32_t first, std::uint32_t end);
+// Those that hold any byte of the range.
+Blocks blocks_touched(std::uint32_t offset, std::uint32_t length);
+// The whole blocks of zeros in `data`, which begins at `offset` of its object.
+Blocks blocks_of_zeros(std::uint32_t offset, const Slice& data);
 Blocks blocks_of(Pieces pieces);
 // The pieces that contain any of the blocks.
 Pieces pieces_of(const Blocks& blocks);
@@ -20,7 +24,7 @@ Pieces pieces_of(const Blocks& blocks);
 struct Layer {
   bool own = false;    // the entry has an object here
   Pieces present = 0;  // not missing: a hole in these pieces reads as zeros
-  Blocks held;         // allocated; with erasure coding, all blocks of the present pieces
+  Blocks held;         // allocated; with erasure coding, the own blocks and all of the present pieces
   Vid next = 0;        // the ancestor that the entry reads other blocks from; 0: they are zeros
 
   Blocks covered() const { return held | blocks_of(present); }

@@ -6,7 +6,7 @@
 namespace sd::volume_detail {
 
 namespace {
-constexpr std::size_t max_objects = 16384;  // 3 MB; those of 64 GB
+constexpr std::size_t max_objects = 16384;  // 6 MB; those of 64 GB
 constexpr std::size_t trimmed_at_once = 64;
 }  // namespace
 
@@ -19,6 +19,11 @@ OwnBlocks::Blocks OwnBlocks::decode(const Payload& map) {
     for (std::uint64_t word = reader.u64(), i = 0; word != 0; word >>= 1, ++i)
       if ((word & 1) != 0) blocks.set(at + i);
   return blocks;
+}
+
+OwnBlocks::Blocks OwnBlocks::decode_unsure(const Payload& maps) {
+  constexpr std::size_t map_bytes = limits::blocks_per_object / 8;
+  return total_size(maps) > map_bytes ? decode(part_of(maps, map_bytes, map_bytes)) : Blocks{};
 }
 
 Payload OwnBlocks::encode(const Blocks& blocks, BufferPool& pool) {
@@ -41,13 +46,22 @@ const OwnBlocks::Blocks* OwnBlocks::find(std::uint32_t index) const {
 bool OwnBlocks::wait(std::uint32_t index, std::uint64_t operation) {
   const auto [at, first] = objects_.try_emplace(index);
   at->second.waiting.push_back(operation);
-  if (first) at->second.asking = true;
+  if (first) {
+    at->second.asking = true;
+    at->second.serial = ++serial_;
+    at->second.generation = generation_;
+  }
   return first;
 }
 
 bool OwnBlocks::on_answer(std::uint32_t index, const Payload& map) {
   Known& known = objects_.at(index);
-  if (std::exchange(known.outdated, false)) return false;
+  if (std::exchange(known.outdated, false)) {
+    known.blocks.reset();
+    known.generation = generation_;
+    return false;
+  }
+  known.unsure = decode_unsure(map) & ~known.blocks;
   known.blocks |= decode(map);
   known.asking = false;
   return true;
@@ -64,8 +78,22 @@ std::vector<std::uint64_t> OwnBlocks::take_waiting(std::uint32_t index) {
 void OwnBlocks::wrote(std::uint32_t index, std::uint32_t offset, std::uint32_t length) {
   const auto at = objects_.find(index);
   if (at == objects_.end() || length == 0 || SD_BUG(forget_own_blocks)) return;
-  for (std::uint32_t block = offset / limits::block_size; block <= (offset + length - 1) / limits::block_size; ++block)
+  for (std::uint32_t block = offset / limits::block_size; block <= (offset + length - 1) / limits::block_size;
+       ++block) {
     at->second.blocks.set(block);
+    at->second.unsure.reset(block);
+  }
+}
+
+void OwnBlocks::on_probed(std::uint32_t index, std::uint32_t serial, const Blocks& read, const Blocks& zeros) {
+  const auto at = objects_.find(index);
+  if (at == objects_.end() || at->second.serial != serial) return;
+  at->second.blocks &= ~(zeros & at->second.unsure);
+  at->second.unsure &= ~read;
+}
+
+void OwnBlocks::on_peered(std::uint32_t index) {
+  if (const auto at = objects_.find(index); at != objects_.end() && at->second.generation != generation_) forget(index);
 }
 
 void OwnBlocks::forget(std::uint32_t index) {

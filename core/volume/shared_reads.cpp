@@ -13,7 +13,7 @@ constexpr std::uint32_t shortcut_depth = 2;  // a search is worth its requests f
 }  // namespace
 
 // Each run of blocks with the same holder is read by itself.
-void SharedReads::start(std::uint64_t id, const Op& op, Pieces shared) {
+void SharedReads::start(std::uint64_t id, Op& op, Pieces shared) {
   const std::uint32_t index = op.cause.entry;
   const Vid source = index_.source(index);
   const bool has_own = index_.has_own(index);
@@ -25,7 +25,7 @@ void SharedReads::start(std::uint64_t id, const Op& op, Pieces shared) {
   }
   Blocks own = blocks_of(pieces_touched(op.offset, op.length) & ~shared);
   if (has_own && index_.takes_blocks()) {
-    const Blocks* known = own_blocks_or_wait(index, id);
+    const Blocks* known = own_blocks_or_wait(index, id, blocks_touched(op.offset, op.length) & ~own);
     if (!known) return;
     own |= *known;
   }
@@ -34,41 +34,84 @@ void SharedReads::start(std::uint64_t id, const Op& op, Pieces shared) {
     const std::uint32_t block = at / limits::block_size;
     return own.test(block) ? std::nullopt : std::optional(deep ? shortcuts_.holder(index, source, block) : source);
   };
-  std::vector<Op> runs;
+  boost::container::small_vector<Run, 4> runs;
   for (std::uint32_t at = op.offset, end = op.offset + op.length; at < end;) {
     const std::uint32_t until = std::min(end, (at / limits::block_size + 1) * limits::block_size);
-    if (runs.empty() || holder(at) != holder(runs.back().offset)) {
-      Op run;
-      run.kind = Op::Kind::read;
-      run.cause.entry = op.cause.entry;
-      run.cause.part = static_cast<std::uint32_t>(runs.size());
-      run.offset = at;
-      runs.push_back(std::move(run));
-    }
+    if (const std::optional<Vid> next = holder(at); runs.empty() || next != runs.back().holder)
+      runs.push_back({at, 0, next});
     runs.back().length = until - runs.back().offset;
     at = until;
   }
-  if (runs.size() == 1) {
-    if (const std::optional<Vid> ancestor = holder(op.offset))
-      read_ancestor(id, op, *ancestor);
-    else
-      objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), id);
-    return;
+  if (runs.size() > 1) {
+    read_runs(id, index, {runs.data(), runs.size()});
+  } else if (runs.front().holder) {
+    read_ancestor(id, op, *runs.front().holder);
+  } else {
+    op.by_own_blocks = true;
+    objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), id);
   }
-  read_runs(id, std::move(runs));
 }
 
-const Blocks* SharedReads::own_blocks_or_wait(std::uint32_t index, std::uint64_t id) {
+bool SharedReads::repeats(std::uint64_t id) {
+  const Op& op = *context_.ops.find(id);
+  const std::uint32_t index = op.cause.entry;
+  if (const Blocks* own = own_blocks_.find(index); own && index_.has_own(index)) {
+    const Blocks needed = blocks_touched(op.offset, op.length) & blocks_of(index_.shared(index, op.offset, op.length));
+    if ((needed & (~*own | own_blocks_.unsure(index))).none()) return false;
+  }
+  Op again;
+  again.kind = Op::Kind::read;
+  again.cause = op.cause;
+  again.offset = op.offset;
+  again.length = op.length;
+  context_.ops.erase(id);
+  waiters_.admit(context_.ops.insert(std::move(again)));
+  return true;
+}
+
+const Blocks* SharedReads::own_blocks_or_wait(std::uint32_t index, std::uint64_t id, const Blocks& exact) {
   const Blocks* known = own_blocks_.find(index);
-  if (!known && own_blocks_.wait(index, id)) ask(index, Op::Cause::Purpose::own_blocks);
-  return known;
+  if (!known) {
+    if (own_blocks_.wait(index, id)) ask(index, Op::Cause::Purpose::own_blocks);
+    return nullptr;
+  }
+  const Blocks unsure = own_blocks_.unsure(index) & exact;
+  if (unsure.none()) return known;
+  start_probe(context_, objects_, {Op::Cause::Purpose::probe, id, own_blocks_.serial(index), index}, unsure);
+  return nullptr;
+}
+
+void SharedReads::on_probed(const Op::Cause& cause, Status status, const Probed& probed) {
+  if (status == Status::ok) {
+    own_blocks_.on_probed(cause.entry, cause.part, probed.read, probed.zeros);
+    return waiters_.admit(cause.io);
+  }
+  const bool reads = context_.ops.find(cause.io)->kind == Op::Kind::read;
+  context_.finish(cause.io, status == Status::damaged && !reads ? Status::io_error : status);
 }
 
 void SharedReads::on_layer(std::uint32_t index, Status status, const Payload& layer) {
   for (const std::uint64_t id : shortcuts_.on_layer(index, status, layer)) waiters_.admit(id);
 }
 
-void SharedReads::read_runs(std::uint64_t id, std::vector<Op>&& runs) {
+// One range for all runs of the oldest holder, if they make up half of it. It has no holder otherwise.
+SharedReads::Run SharedReads::span_of(std::uint32_t index, std::span<const Run> runs) const {
+  const auto created = [&](const Run& run) {
+    const cluster::Vdi* entry = run.holder ? context_.state.find(*run.holder) : nullptr;
+    return entry ? entry->created_index : UINT64_MAX;
+  };
+  Run span = *std::ranges::min_element(runs, {}, created);
+  std::uint32_t wanted = 0;
+  for (const Run& run : runs) {
+    if (run.holder != span.holder) continue;
+    wanted += run.length;
+    span.length = run.offset + run.length - span.offset;
+  }
+  const bool pays = span.holder && wanted < span.length && 2 * wanted >= span.length;
+  return pays && span.offset + span.length <= ancestors_.shared(index, *span.holder) ? span : Run{};
+}
+
+void SharedReads::read_runs(std::uint64_t id, std::uint32_t index, std::span<const Run> runs) {
   Io io;
   io.kind = IoRequest::Kind::read;
   io.internal = true;
@@ -76,9 +119,34 @@ void SharedReads::read_runs(std::uint64_t id, std::vector<Op>&& runs) {
   io.parts.resize(runs.size());
   io.parts_left = static_cast<std::uint32_t>(runs.size());
   const std::uint64_t parts = requests_.insert(std::move(io));
-  for (Op& run : runs) {
-    run.cause.io = parts;
-    waiters_.admit(context_.ops.insert(std::move(run)));
+  const Run span = span_of(index, runs);
+  const std::uint64_t merged = span.holder ? spans_.insert({}) : 0;
+  if (span.holder)
+    ancestors_.read({Ancestors::Question::Why::span, merged, index_.source(index), span.offset}, *span.holder, index,
+                    span.offset, span.length);
+  for (std::uint32_t part = 0; const Run& run : runs) {
+    Op op;
+    op.kind = Op::Kind::read;
+    op.cause = {.io = parts, .part = part++, .entry = index};
+    op.offset = run.offset;
+    op.length = run.length;
+    const std::uint64_t read = context_.ops.insert(std::move(op));
+    if (span.holder && run.holder == span.holder)
+      spans_.find(merged)->push_back(read);
+    else
+      waiters_.admit(read);
+  }
+}
+
+// An error may concern only a block between the runs, so they are then read one by one.
+void SharedReads::on_span(const Ancestors::Question& question, Status status, const Payload& payload) {
+  const std::vector<std::uint64_t> reads = *spans_.take(question.about);
+  for (const std::uint64_t id : reads) {
+    const Op& op = *context_.ops.find(id);
+    if (status == Status::ok)
+      on_ancestors_data(id, question.from, status, part_of(payload, op.offset - question.offset, op.length));
+    else
+      waiters_.admit(id);
   }
 }
 
@@ -89,7 +157,7 @@ void SharedReads::ask(std::uint32_t index, Op::Cause::Purpose purpose, std::uint
   op.cause.purpose = purpose;
   op.cause.io = io;
   op.cause.entry = index;
-  op.length = block_map_bytes;
+  op.length = context_.code ? peer::content_map_bytes : block_map_bytes;
   objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), context_.ops.insert(std::move(op)));
 }
 
@@ -150,8 +218,7 @@ bool SharedReads::is_still_shared(const Op& op) const {
   if (index_.shared(index, op.offset, op.length) != pieces_touched(op.offset, op.length)) return false;
   if (!index_.has_own(index) || !index_.takes_blocks()) return true;
   const Blocks* own = own_blocks_.find(index);
-  const std::uint32_t end = (op.offset + op.length + limits::block_size - 1) / limits::block_size;
-  return own && (*own & blocks_between(op.offset / limits::block_size, end)).none();
+  return own && (*own & blocks_touched(op.offset, op.length)).none();
 }
 
 // Others may serve the disk by now, and may have written to it, unless this node still does.
@@ -188,6 +255,7 @@ void SharedReads::trim() {
 void SharedReads::clear() {
   own_blocks_.clear();
   shortcuts_.clear();
+  spans_ = {};
 }
 
 }  // namespace sd::volume_detail

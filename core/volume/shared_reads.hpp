@@ -5,6 +5,7 @@
 #include "core/volume/ancestors.hpp"
 #include "core/volume/index.hpp"
 #include "core/volume/own_blocks.hpp"
+#include "core/volume/probe.hpp"
 #include "core/volume/requests.hpp"
 #include "core/volume/shortcuts.hpp"
 
@@ -24,15 +25,22 @@ class SharedReads {
         shortcuts_(ancestors) {}
 
   // `shared`: the pieces that it touches and that the disk's object lacks.
-  void start(std::uint64_t id, const replication::Op& op, Pieces shared);
+  void start(std::uint64_t id, replication::Op& op, Pieces shared);
   void on_ancestors_data(std::uint64_t id, Vid from, Status status, Payload&& payload);
+  void on_span(const Ancestors::Question& question, Status status, const Payload& payload);
   // An operation of this purpose asks which blocks the disk's object holds.
   void ask(std::uint32_t index, replication::Op::Cause::Purpose purpose, std::uint64_t io = 0);
   void on_own_blocks(std::uint32_t index, Status status, const Payload& map);
   void on_block_map(std::uint64_t id, Status status, Payload&& map);
   void on_layer(std::uint32_t index, Status status, const Payload& layer);
   // The allocated blocks of the VDI's own object. Null if they are unknown: the operation is admitted again later.
-  const Blocks* own_blocks_or_wait(std::uint32_t index, std::uint64_t id);
+  // Outside of `exact` they may include unsure blocks.
+  const Blocks* own_blocks_or_wait(std::uint32_t index, std::uint64_t id, const Blocks& exact);
+  void on_probed(const replication::Op::Cause& cause, Status status, const Probed& probed);
+  // A read of the VDI's own object has succeeded. True if it starts again, because the blocks may be holes by now.
+  bool repeats(std::uint64_t id);
+  void on_generation() { own_blocks_.on_generation(); }
+  void on_peered(std::uint32_t index) { own_blocks_.on_peered(index); }
   void forget(std::uint32_t index) { own_blocks_.forget(index); }
   // A client's operation, or a write of a copy, has ended.
   void on_ended(const replication::Op& op, Status status);
@@ -40,10 +48,16 @@ class SharedReads {
   void clear();
 
  private:
+  struct Run {
+    std::uint32_t offset = 0, length = 0;
+    std::optional<Vid> holder;  // nothing: the VDI itself
+  };
+
   void read_ancestor(std::uint64_t id, const replication::Op& op, Vid holder);
   bool is_still_shared(const replication::Op& op) const;
   void add_own_map(std::uint64_t id, replication::Op& op, const Payload& theirs);
-  void read_runs(std::uint64_t id, std::vector<replication::Op>&& runs);
+  Run span_of(std::uint32_t index, std::span<const Run> runs) const;
+  void read_runs(std::uint64_t id, std::uint32_t index, std::span<const Run> runs);
 
   replication::Context& context_;
   replication::ObjectLog& objects_;
@@ -53,6 +67,7 @@ class SharedReads {
   Index::Waiters& waiters_;
   OwnBlocks own_blocks_;
   Shortcuts shortcuts_;
+  SlotTable<std::vector<std::uint64_t>> spans_;  // the reads that each one serves
 };
 
 }  // namespace sd::volume_detail

@@ -34,6 +34,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
       flush_checks_(context_, objects_, index_, requests_, *this),
       power_(context_, flushes_),
       shared_reads_(context_, objects_, ancestors_, index_, requests_, *this),
+      partial_writes_(context_, objects_, index_, *this),
       layers_(context_, objects_, ancestors_, index_, requests_, shared_reads_),
       recovery_(context_, objects_, index_, requests_, *this),
       removals_(context_, objects_, index_, *this),
@@ -76,6 +77,7 @@ void Volume::begin_input(Time now, VolumeEffects& out) {
 void Volume::end_input(Time now) {
   if (flush_checks_.advance()) next_tick_ = std::min(next_tick_, now + milliseconds(1));
   removals_.advance();
+  partial_writes_.advance();
   index_.copies().start_some();
   if (objects_.settling().urgent()) settle();
   objects_.trim();
@@ -203,6 +205,7 @@ void Volume::put_row(std::uint64_t io, IoRequest&& request) {
   op.offset = static_cast<std::uint32_t>(request.offset % limits::object_size);
   op.length = limits::block_size;
   op.row_strips = request.row_strips;
+  op.needs_pieces = true;
   op.trims = is_zero(request.payload.front().bytes());  // it stays a hole
   op.payload = std::move(request.payload);
   admit(context_.ops.insert(std::move(op)));
@@ -245,6 +248,8 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
     op.length = static_cast<std::uint32_t>(to - from);
     op.origin = request.origin;
     op.attempt = request.attempt;
+    // The flush that follows then finds nothing to do, which saves a round trip.
+    op.fua = request.fua && request.is_change() && flushes_.all_synced();
     op.exactly_once = request.watermark != 0;
     op.trims = op.kind == Op::Kind::zero && context_.state.level >= trim_level;
     if (request.keep_allocated)
@@ -261,9 +266,9 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
 
 // Finds the object of a client's operation; or answers it, if there is none and none is needed.
 void Volume::admit(std::uint64_t id) {
-  const Op& op = *context_.ops.find(id);
+  Op& op = *context_.ops.find(id);
   const std::uint32_t index = op.cause.entry;
-  if (index_.holds_back(index, id) || layers_.admit(id)) return;
+  if (index_.holds_back(index, id) || layers_.admit(id) || partial_writes_.holds_back(id, op)) return;
   const Oid oid = Oid::data(context_.vid, index);
   if (op.kind == Op::Kind::fill && !ancestors_.any()) {
     finish(id, Status::ok, {});
@@ -289,7 +294,7 @@ void Volume::admit(std::uint64_t id) {
     return;
   }
   if (index_.has_own(index) && (shared == 0 || (op.kind == Op::Kind::write && index_.may_write(op)))) {
-    objects_.enqueue(objects_.get(oid), id);
+    if (shared == 0 || !partial_writes_.begin(id, op)) objects_.enqueue(objects_.get(oid), id);
     return;
   }
   const bool lost = index_.is_lost(index);
@@ -330,6 +335,7 @@ void Volume::on_ancestor(Time now, std::uint64_t id, Status status, Payload&& pa
       case Why::read:
         shared_reads_.on_ancestors_data(question->about, question->from, status, std::move(payload));
         return;
+      case Why::span: shared_reads_.on_span(*question, status, payload); return;
       case Why::recall:
         SD_SOMETIMES(status == Status::ok, write_recalled);
         if (!context_.ops.find(question->about)) return;
@@ -451,7 +457,11 @@ void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {
 
 void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   const Op& op = *context_.ops.find(id);
+  if (op.by_own_blocks && status == Status::ok && shared_reads_.repeats(id)) return;
   const Op::Cause cause = op.cause;
+  const auto probed = [&, offset = op.offset] {
+    return volume_detail::result_of_probe(offset, payload, context_.pool);
+  };
   if (cause.purpose == Op::Cause::Purpose::verify) check_.on_verified(op, status);
   if (cause.purpose == Op::Cause::Purpose::flush) flush_checks_.on_peered(op, status);
   if (cause.purpose == Op::Cause::Purpose::client || cause.purpose == Op::Cause::Purpose::copy_up)
@@ -463,9 +473,10 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   switch (cause.purpose) {
     case Op::Cause::Purpose::own_blocks: shared_reads_.on_own_blocks(cause.entry, status, payload); return;
     case Op::Cause::Purpose::block_map: shared_reads_.on_block_map(cause.io, status, std::move(payload)); return;
-    case Op::Cause::Purpose::copied_over:
-      index_.copies().on_looked(cause.entry, status, OwnBlocks::decode(payload));
-      return;
+    case Op::Cause::Purpose::copied_over: index_.copies().on_looked(cause.entry, status, payload); return;
+    case Op::Cause::Purpose::probe: shared_reads_.on_probed(cause, status, probed()); return;
+    case Op::Cause::Purpose::copy_probe: index_.copies().on_probed(cause.entry, status, probed()); return;
+    case Op::Cause::Purpose::edge: partial_writes_.on_edge(cause, status, payload); return;
     case Op::Cause::Purpose::client: finish_part(cause.io, cause.part, status, std::move(payload)); return;
     case Op::Cause::Purpose::load_page:
       if (!index_.on_page(cause.entry, status, payload)) recovery_.pause();
@@ -493,10 +504,12 @@ void Volume::finish_part(std::uint64_t id, std::uint32_t part, Status status, Pa
 }
 
 // Its replicas have just replied, so their state is current. The retry overwrites the same blocks, and takes no space.
-bool Volume::takes_reserve(const Io& io) const {
+bool Volume::takes_reserve(const Io& io) {
   if (nearly_full_.empty() || io.kind != IoRequest::Kind::write || io.status != Status::ok) return false;
   const Oid oid = Oid::data(context_.vid, static_cast<std::uint32_t>(io.offset / limits::object_size));
-  return cluster::spares_reserve(context_.state, context_.vid) &&
+  if (std::exchange(spares_reserve_at_, context_.state.applied) != context_.state.applied)
+    spares_reserve_ = cluster::spares_reserve(context_.state, context_.vid);
+  return spares_reserve_ &&
          std::ranges::any_of(context_.acting(oid), [&](NodeId id) { return contains(nearly_full_, id); });
 }
 

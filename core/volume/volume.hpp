@@ -28,6 +28,7 @@
 #include "core/volume/index.hpp"
 #include "core/volume/io.hpp"
 #include "core/volume/layer_requests.hpp"
+#include "core/volume/partial_writes.hpp"
 #include "core/volume/power_watch.hpp"
 #include "core/volume/recovery.hpp"
 #include "core/volume/removals.hpp"
@@ -145,6 +146,9 @@ class Volume final : private replication::OpOwner,
   void found_empty(Oid oid) override {
     if (oid.is_data()) removals_.on_found_empty(oid.index());
   }
+  void peered(Oid oid) override {
+    if (oid.is_data()) shared_reads_.on_peered(oid.index());
+  }
   void removed(std::uint32_t index, Status status) override { removals_.on_removed(index, status); }
   void admit(std::uint64_t op) override;
   void answer_map(std::uint64_t io) override;
@@ -164,7 +168,7 @@ class Volume final : private replication::OpOwner,
   void on_synced(std::uint64_t io);
   void finish_part(std::uint64_t io, std::uint32_t part, Status status, Payload&& payload);
   void finish_io(std::uint64_t io);
-  bool takes_reserve(const volume_detail::Io& io) const;
+  bool takes_reserve(const volume_detail::Io& io);
   bool worth_keeping(const volume_detail::Io& io);
   void run_checks();
   void dispatch(replication::Op& op, NodeId from, peer::ObjectReply&& reply);
@@ -190,12 +194,15 @@ class Volume final : private replication::OpOwner,
   volume_detail::FlushChecks flush_checks_;
   volume_detail::PowerWatch power_;
   volume_detail::SharedReads shared_reads_;
+  volume_detail::PartialWrites partial_writes_;
   volume_detail::LayerRequests layers_;
   volume_detail::DiskRecovery recovery_;
   volume_detail::Removals removals_;
   volume_detail::CachedReads cached_;
   std::vector<std::uint32_t> copies_to_flush_;
   std::vector<NodeId> nearly_full_;
+  bool spares_reserve_ = false;  // as of this log index:
+  std::uint64_t spares_reserve_at_ = 0;
   bool flushing_copies_ = false;
   bool filling_ = false;  // an object, in the background
   bool awake_ = false;

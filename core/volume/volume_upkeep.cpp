@@ -30,6 +30,7 @@ void Volume::give_up() {
   objects_.clear();
   index_.clear();
   shared_reads_.clear();
+  partial_writes_.clear();
   removals_.clear();
   ancestors_.clear();
   copies_to_flush_.clear();
@@ -88,6 +89,7 @@ void Volume::begin_generation(std::uint64_t generation, bool unbroken) {
   recovery_.on_generation();
   check_.on_generation();
   removals_.on_generation();
+  shared_reads_.on_generation();
   objects_.on_generation(unbroken ? before : 0);
   index_.on_generation();
   run_checks();

@@ -106,9 +106,10 @@ std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, 
       return seen.damage.lacked_good_copy(error.first, error.count, error.began, config)
                  ? std::optional(Excuse::no_good_copy)
                  : std::nullopt;
-    // With erasure coding or at an old level, a change of shared data needs the whole pieces at its ends.
-    const std::uint64_t margin =
-        config.snapshots && changes_data(error.kind) ? limits::piece_size / limits::sector_size : 0;
+    // With erasure coding, zeros need the whole pieces at their ends. At an old level, every change does.
+    const bool plain_write = error.kind == OpClass::write || error.kind == OpClass::fua;
+    const bool copies = changes_data(error.kind) && (!plain_write || config.upgrade != Config::Upgrade::none);
+    const std::uint64_t margin = config.snapshots && copies ? limits::piece_size / limits::sector_size : 0;
     const std::uint64_t first = error.first - std::min(error.first, margin);
     if (seen.damage.lacked_good_copy(first, error.count + 2 * margin, error.began, config)) return Excuse::no_good_copy;
     if (seen.damage_without_spare && seen.reported.touches(first, error.count + 2 * margin))

@@ -3,10 +3,28 @@
 #include <algorithm>
 
 #include "core/cluster/placement.hpp"
+#include "core/ec/geometry.hpp"
 
 namespace sd::sim {
 
 using ObjectOp = peer::ObjectRequest::Op;
+
+namespace {
+
+// The object's blocks to which the write gives something other than zeros.
+Blocks data_in_strip(Redundancy redundancy, const peer::ObjectRequest& write) {
+  Blocks blocks;
+  if (write.strip > redundancy.data) return blocks;
+  const auto add = [&](std::uint32_t place, std::uint32_t at, std::uint32_t length) {
+    if (place >= limits::object_size) return;
+    const Slice data = write.payload.front().part(at - write.offset, length);
+    blocks |= blocks_touched(place, length) & ~blocks_of_zeros(place, data);
+  };
+  ec::Geometry(redundancy).pieces({write.strip, write.offset, write.length}, add);
+  return blocks;
+}
+
+}  // namespace
 
 void DurabilityChecker::fail(std::string what) {
   if (violation_.empty()) violation_ = std::move(what);
@@ -19,7 +37,9 @@ void DurabilityChecker::on_sent(const cluster::State& state, NodeId member, cons
       entries_seen_.emplace(request.oid, request.version).second)
     on_entry(state, request);
   const auto [covers, first] = covers_.try_emplace({request.oid, request.version});
-  if (first) covers->second = note_coverage(state, request);
+  if (first || (request.strip != 0 && request.op == ObjectOp::write)) covers->second |= note_coverage(state, request);
+  for (Write& write : volatile_)
+    if (write.oid == request.oid && write.version == request.version) write.covers = covers->second;
   const cluster::Member* known = state.member(member);
   const bool of_guest = request.origin != Origin{};
   if (known && known->up)
@@ -33,10 +53,11 @@ void DurabilityChecker::on_sent(const cluster::State& state, NodeId member, cons
                          of_guest,
                          0,
                          false,
-                         covers->second});
+                         covers->second,
+                         request.fua});
 }
 
-// Returns Write::covers. A strip's range stands for whole rows of the object.
+// Returns Write::covers. The range of a strip's trim stands for whole rows of the object.
 Blocks DurabilityChecker::note_coverage(const cluster::State& state, const peer::ObjectRequest& request) {
   const cluster::Vdi& vdi = *state.find(request.vid);
   if (!request.oid.is_data()) {
@@ -45,8 +66,7 @@ Blocks DurabilityChecker::note_coverage(const cluster::State& state, const peer:
     if (entry.owner == 0) return {};
     const auto [covered, first] = covered_.try_emplace(Oid::data(vdi.vid, request.offset / limits::index_entry_size));
     const Blocks before = std::exchange(covered->second, covered->second | blocks_of(~entry.missing));
-    const Blocks single = vdi.policy == 0 ? written_[covered->first] : Blocks{};
-    return first ? ~Blocks{} : covered->second & ~before & ~single;
+    return first ? ~Blocks{} : covered->second & ~before & ~written_[covered->first];
   }
   const std::uint32_t strips = vdi.redundancy(request.oid).data;
   const std::uint32_t end = std::min(limits::object_size, (request.offset + request.length) * strips);
@@ -56,9 +76,10 @@ Blocks DurabilityChecker::note_coverage(const cluster::State& state, const peer:
     if (vdi.hidden) check_children(state, vdi.vid, request.oid.index(), blocks, "a trim");
     return {};
   }
-  const Blocks before = std::exchange(written_[request.oid], written_[request.oid] | blocks);
+  const Blocks stored = request.strip == 0 ? blocks : data_in_strip(vdi.redundancy(request.oid), request);
+  const Blocks before = std::exchange(written_[request.oid], written_[request.oid] | stored);
   const auto present = covered_.find(request.oid);
-  return vdi.policy != 0 ? Blocks{} : blocks & ~before & ~(present == covered_.end() ? Blocks{} : present->second);
+  return stored & ~before & ~(present == covered_.end() ? Blocks{} : present->second);
 }
 
 void DurabilityChecker::on_arrived(NodeId member, const peer::ObjectRequest& request) {
@@ -80,7 +101,11 @@ void DurabilityChecker::on_reply(NodeId member, const peer::ObjectReply& reply) 
   const auto answered = std::ranges::find_if(
       volatile_, [&](const Write& write) { return write.exchange == exchange && write.acknowledged == 0; });
   if (answered != volatile_.end() && reply.status == Status::ok) {
-    acknowledge(member, answered->oid, answered->version);
+    const Write done = *answered;
+    acknowledge(member, done.oid, done.version);
+    std::erase_if(volatile_, [&](const Write& write) {
+      return done.fua && write.member == member && write.oid == done.oid && write.version <= done.version;
+    });
   } else if (answered != volatile_.end()) {
     sent_.erase({member, answered->oid, answered->version});
     const Write refused = *answered;
@@ -152,8 +177,7 @@ void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, 
   for (const Vid child : state.children(hidden)) {
     const Oid oid = Oid::data(child, object);
     const auto entry = covered_.find(oid);
-    const Blocks single = state.find(child)->policy == 0 ? written_[oid] : Blocks{};
-    const Blocks covered = entry == covered_.end() ? Blocks{} : entry->second | single;
+    const Blocks covered = entry == covered_.end() ? Blocks{} : entry->second | written_[oid];
     if (!state.find(child)->hidden && (lost & ~covered).any())
       fail(std::string(step) + " takes blocks of object " + std::to_string(object) +
            " from a child that still shares them");

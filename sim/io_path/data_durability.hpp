@@ -1,8 +1,8 @@
 // Checks durability when a promise is made, not when the power fails: a missing flush shows in every run.
 //
 // The checker sees every request to a member and every reply. A write is volatile at a member until the member has
-// answered a flush of that VDI which arrived after it had acknowledged the write. These steps must not rely on a
-// write that is volatile at an acting member:
+// answered a flush of that VDI which arrived after it had acknowledged the write, or until it has acknowledged an FUA
+// write. These steps must not rely on a write that is volatile at an acting member:
 //
 //   step                                   relies on
 //   an index entry: a piece is complete    the writes to that piece
@@ -59,6 +59,7 @@ class DurabilityChecker {
     bool member_stopped = false;
     Blocks covers =
         {};  // of the data object, or of the one that the entry is for: blocks that it is the first to cover
+    bool fua = false;
   };
   struct Arrival {
     peer::ObjectRequest::Op op{};

@@ -74,6 +74,56 @@ TEST(WriteCost, AFlushIsOneSyncPerReplica) {
   EXPECT_EQ(cost_of(s, [&] { s.flush(0); }).requests, 0u) << "nothing was written since the last flush";
 }
 
+TEST(WriteCost, AnFuaWriteIsOneRoundTrip) {
+  Scenario s({.nodes = 5, .copies = 3});
+  write_blocks(s, 8, true);
+  const Cost cost = cost_of(s, [&] {
+    for (std::uint64_t i = 0; i < writes; ++i)
+      ASSERT_EQ(s.wait(s.ask(OpClass::fua, 0, i * 8, 8)), Scenario::Answer::ok);
+  });
+  EXPECT_EQ(cost.requests, 3 * writes);
+  EXPECT_EQ(cost.syncs, 3 * writes);
+}
+
+void fill_pieces(Scenario& s, std::uint64_t pieces) {
+  for (std::uint64_t i = 0; i < pieces; ++i) ASSERT_EQ(s.write(0, i * 256, 256), Scenario::Answer::ok);
+}
+
+TEST(WriteCost, ASnapshotAddsNoCopyToSmallWrites) {
+  for (const std::uint32_t strips : {1U, 2U, 3U, 8U})
+    for (const std::uint32_t sectors : {1U, 8U}) {
+      SCOPED_TRACE(testing::Message() << strips << " strips, " << sectors << " sectors");
+      Scenario s({.nodes = strips + 2, .copies = 2, .data_strips = strips, .vdis = 2});
+      fill_pieces(s, writes);
+      const auto scatter = [&] {
+        for (std::uint64_t i = 0; i < writes; ++i) ASSERT_EQ(s.write(0, i * 256 + 72, sectors), Scenario::Answer::ok);
+        ASSERT_EQ(s.flush(0), Scenario::Answer::ok);
+      };
+      const Cost plain = cost_of(s, scatter);
+      ASSERT_EQ(s.snapshot_disk(0, "t", 1), "");
+      ASSERT_EQ(s.write(0, 0, 8), Scenario::Answer::ok);  // creates the object
+      const Cost shared = cost_of(s, scatter);
+      EXPECT_LE(shared.records, plain.records * 5 / 4);
+      EXPECT_LE(shared.bytes, plain.bytes + 4 * writes * block);
+      EXPECT_TRUE(s.read_all(1)) << s.trouble();
+    }
+}
+
+TEST(ReadCost, TheBaseOfAChainIsReadInOneRequest) {
+  constexpr std::uint64_t snapshots = 6;
+  Scenario s({.nodes = 3, .copies = 3, .vdis = 2});
+  fill_pieces(s, 1);
+  for (std::uint64_t i = 0; i < snapshots; ++i) {
+    ASSERT_EQ(s.snapshot_disk(0, "t" + std::to_string(i), 1), "");
+    ASSERT_EQ(s.write(0, 8 + i * 32, 8), Scenario::Answer::ok);
+  }
+  ASSERT_EQ(s.read(0, 0, 256), Scenario::Answer::ok);
+  const Cost before = total(s);
+  ASSERT_EQ(s.read(0, 0, 256), Scenario::Answer::ok);
+  EXPECT_EQ(total(s).requests - before.requests, 1 + snapshots);
+  EXPECT_EQ(s.trouble(), "");
+}
+
 TEST(WriteCost, AWholeStripeReadsNothing) {
   Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});
   ASSERT_TRUE(s.write_all(0, 1));
