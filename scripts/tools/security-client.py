@@ -224,14 +224,16 @@ def trickle(address, seconds, count, *ports):
 
 
 def record(address, port, path):
-    """Takes connections for three seconds, and keeps what the first of them said."""
+    """Keeps what the first connection says within three seconds."""
     server = socket.create_server((address, int(port)))
-    server.settimeout(3)
+    server.settimeout(60)
+    s, _ = server.accept()
+    s.settimeout(60)
+    data = s.recv(1 << 16)
+    end = time.monotonic() + 3
+    s.settimeout(0.5)
     try:
-        s, _ = server.accept()
-        s.settimeout(0.5)
-        data = b""
-        while more := s.recv(1 << 16):
+        while time.monotonic() < end and (more := s.recv(1 << 16)):
             data += more
     except TimeoutError:
         pass

@@ -115,8 +115,10 @@ state() { dog_on 0 --json cluster info | grep -v '"term"' && dog_on 0 -o plain n
 state >before.txt
 "$SD_PYTHON" "$SD_ROOT/scripts/tools/security-client.py" record "$address" "$own" introduction >record.out 2>&1 &
 recorder=$!
-timeout 4 "$sheep" -b "$address" -p "$(node_port 10)" --seed "$address:$(node_port 9)" "$SD_STATE/node10" >node10.log 2>&1
+"$sheep" -b "$address" -p "$(node_port 10)" --seed "$address:$(node_port 9)" "$SD_STATE/node10" >node10.log 2>&1 &
+keyless=$!
 check "what a node without a key says is recorded" wait $recorder
+kill $keyless && wait $keyless
 check_exit 0 'connections' "he says that and much else, to each port" helper strangers "$address" disk introduction "$(( $(node_port 10) + 1 ))" \
   "$(node_port 0)" "$(( $(node_port 0) + 1 ))" "$(node_nbd_port 0)"
 check_exit 0 'said again' "he plays back what an admin said" helper replay "$address" "$(node_port 0)" "$own" "$dog" -a "$address" -p "$own" vdi create once 4M
