@@ -299,7 +299,7 @@ void BlockPass::on_visited(const cluster::Vdi& heir, const std::vector<Layer>& l
 Blocks BlockPass::garbage(std::uint32_t index, const Object& object) const {
   if (!coded_) return object.layer.held & ~object.seen;
   const auto trimmed = memory_.trimmed.find(index);
-  return blocks_of(pieces_of(object.layer.covered()) & ~pieces_of(object.seen) &
+  return blocks_of(pieces_of(object.layer.held) & ~pieces_of(object.seen) &
                    ~(trimmed == memory_.trimmed.end() ? 0 : trimmed->second));
 }
 

@@ -24,7 +24,7 @@ Pieces pieces_of(const Blocks& blocks);
 struct Layer {
   bool own = false;    // the entry has an object here
   Pieces present = 0;  // not missing: a hole in these pieces reads as zeros
-  Blocks held;         // allocated; with erasure coding, the own blocks and all of the present pieces
+  Blocks held;         // allocated; with erasure coding perhaps more, and below level 5 all of the present pieces
   Vid next = 0;        // the ancestor that the entry reads other blocks from; 0: they are zeros
 
   Blocks covered() const { return held | blocks_of(present); }

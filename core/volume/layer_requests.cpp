@@ -107,12 +107,12 @@ void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
     layer.present = ~Pieces{0};
   } else if (known.lost) {
     layer = {true, ~Pieces{0}, ~Blocks{}, 0};
-  } else if (layer.own && index_.takes_blocks() && !(context_.code && layer.present == ~Pieces{0})) {
+  } else if (layer.own && index_.takes_blocks()) {
     // Ancestors free what a durable reply covers. For other readers, too many blocks do no harm.
     const bool durable = requests_.find(context_.ops.find(id)->cause.io)->fua;
     const Blocks* held = reads_.own_blocks_or_wait(index, id, blocks_of(durable ? ~layer.present : 0));
     if (!held) return;
-    layer.held = *held | blocks_of(context_.code ? layer.present : 0);
+    layer.held = *held;
   } else {
     layer.held = blocks_of(layer.present);
   }

@@ -93,6 +93,7 @@ void OwnBlocks::on_probed(std::uint32_t index, std::uint32_t serial, const Block
 }
 
 void OwnBlocks::on_peered(std::uint32_t index) {
+  if (SD_BUG(remember_lost_entries)) return;
   if (const auto at = objects_.find(index); at != objects_.end() && at->second.generation != generation_) forget(index);
 }
 

@@ -191,7 +191,8 @@ void SharedReads::on_block_map(std::uint64_t id, Status status, Payload&& map) {
 
 // A write that an ancestor has carried out never came to an object of this disk.
 void SharedReads::on_ended(const Op& op, Status status) {
-  if (op.kind == Op::Kind::zero && context_.state.hidden().contains(context_.vid)) own_blocks_.forget(op.cause.entry);
+  const bool punches = op.kind == Op::Kind::zero && context_.state.hidden().contains(context_.vid);
+  if (punches || op.loses || op.row_strips != 0) own_blocks_.forget(op.cause.entry);
   if (op.kind != Op::Kind::write || !op.object) return;
   if (status == Status::ok)
     own_blocks_.wrote(op.cause.entry, op.offset, op.length);

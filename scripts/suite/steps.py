@@ -30,6 +30,8 @@ FEATURES = (
     ("only copies lost", "break_plan=1 disks=2 disk_loss=1", 30, 2000),
     ("persisting faults", "persists=1", 60, 3000),
     ("shared data", "faults=tight,kill snapshots=1 chains=1 trims=1 moves=1", 30, 2000),
+    ("shared erasure-coded data", "snapshots=1 data_strips=2 nodes=5 copies=2 zones=5 gateways=0 witnesses=0 pools=0",
+     30, 2000),
     ("damaged blocks", "faults=block_rot,kill,partition,tight", 30, 2000),
     ("flushes without replicas", "faults=dark_takeover,kill nodes=5 copies=2", 30, 2000),
     ("vhost-user", "upgrade=0 vhost=1", 70, 3000),

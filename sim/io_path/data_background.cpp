@@ -135,8 +135,7 @@ void BackgroundRun::prepare() {
   rest("the first flush does not end");
   const bool needs_parent = options_.work == BackgroundWork::copy_up || options_.work == BackgroundWork::reclaim;
   if (!needs_parent && random_.below(2) == 0) return;
-  // A new erasure-coded object counts as full, and is too large to move to a child.
-  if (options_.work == BackgroundWork::reclaim && (vdi().policy != 0 || random_.below(2) == 0)) {
+  if (options_.work == BackgroundWork::reclaim && random_.below(2) == 0) {
     take_snapshot("base");
     rest("the base snapshot is not sealed");
     for (unsigned round = 0; round < 2; ++round) write_to_each_object();
@@ -291,14 +290,16 @@ void BackgroundRun::ask_something() {
   }
 }
 
-// Half of them cover whole blocks, which need no copy.
+// Half of them cover whole blocks, and only trims need a copy.
 void BackgroundRun::write_to_each_object() {
   for (std::uint32_t object = 0; object < objects; ++object) {
     const NodeId gateway = some_gateway();
     const bool aligned = random_.below(2) == 0;
     const std::uint64_t offset = random_.below(2) == 0 ? 0 : random_.below(used_pieces * piece_sectors / 8 - 2) * 8;
     const std::uint64_t first = std::uint64_t{object} * object_sectors + offset + (aligned ? 0 : 3);
-    if (gateway != 0) submit(gateway, guests_->ask(gateway, Kind::write, first, aligned ? 16 : 10));
+    const bool trims = working_ && options_.work == BackgroundWork::copy_up && !aligned;
+    if (gateway != 0)
+      submit(gateway, guests_->ask(gateway, trims ? Kind::zero : Kind::write, first, aligned ? 16 : 10));
   }
 }
 

@@ -31,6 +31,11 @@ void DurabilityChecker::fail(std::string what) {
 }
 
 void DurabilityChecker::on_sent(const cluster::State& state, NodeId member, const peer::ObjectRequest& request) {
+  if (request.op == ObjectOp::write && request.strip != 0) {
+    Rows& rows = rows_[request.oid][request.version];
+    rows.sent |= 1U << request.strip;
+    if (request.length > rows.length) rows = {request.offset, request.length, rows.sent};
+  }
   if ((request.op != ObjectOp::write && request.op != ObjectOp::zero) || request.length == 0) return;
   if (!sent_.emplace(member, request.oid, request.version).second) return;  // a retry
   if (!request.oid.is_data() && request.length == limits::index_entry_size &&
@@ -171,13 +176,27 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   });
 }
 
+// The blocks that may have been written while their strip was away.
+Blocks DurabilityChecker::in_parity_only(Oid oid, Redundancy redundancy) {
+  Blocks blocks;
+  const auto add = [&](std::uint32_t place, std::uint32_t, std::uint32_t length) {
+    if (place < limits::object_size) blocks |= blocks_touched(place, length);
+  };
+  for (const auto& [version, rows] : rows_[oid])
+    for (std::uint8_t strip = 1; strip <= redundancy.data; ++strip)
+      if ((rows.sent >> strip & 1) == 0) ec::Geometry(redundancy).pieces({strip, rows.offset, rows.length}, add);
+  return blocks;
+}
+
 void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, std::uint32_t object,
                                        const Blocks& freed, const char* step) {
   const Blocks lost = freed & written_[Oid::data(hidden, object)];
   for (const Vid child : state.children(hidden)) {
     const Oid oid = Oid::data(child, object);
     const auto entry = covered_.find(oid);
-    const Blocks covered = entry == covered_.end() ? Blocks{} : entry->second | written_[oid];
+    const Blocks covered = entry == covered_.end() ? Blocks{}
+                                                   : entry->second | written_[oid] |
+                                                         in_parity_only(oid, state.find(child)->redundancy(oid));
     if (!state.find(child)->hidden && (lost & ~covered).any())
       fail(std::string(step) + " takes blocks of object " + std::to_string(object) +
            " from a child that still shares them");

@@ -66,6 +66,11 @@ class DurabilityChecker {
     Oid oid;
     std::uint64_t at = 0;
   };
+  // Of one erasure-coded write.
+  struct Rows {
+    std::uint32_t offset = 0, length = 0;
+    std::uint32_t sent = 0;  // a bit for each strip
+  };
   using Filter = std::function<bool(const Write&)>;
 
   static bool is_entry(const Write& write, Vid vid, std::uint64_t first, std::uint64_t end);
@@ -74,6 +79,7 @@ class DurabilityChecker {
   void check_children(const cluster::State& state, Vid hidden, std::uint32_t object, const Blocks& freed,
                       const char* step);
   Blocks note_coverage(const cluster::State& state, const peer::ObjectRequest& request);
+  Blocks in_parity_only(Oid oid, Redundancy redundancy);
   void expect_durable(const cluster::State& state, const char* step, const Filter& relied_on);
   void fail(std::string what);
 
@@ -84,6 +90,7 @@ class DurabilityChecker {
   std::map<Oid, Pieces> missing_;                     // by data object: what the last index entry said
   std::map<Oid, Blocks> written_, covered_;           // by data object
   std::map<std::pair<Oid, Version>, Blocks> covers_;  // Write::covers
+  std::map<Oid, std::map<Version, Rows>> rows_;
   std::set<Oid> dropped_;
   std::set<std::tuple<Vid, std::uint64_t, std::uint64_t>> moves_;
   std::map<std::uint32_t, Pieces> trimmed_;

@@ -86,6 +86,27 @@ std::string power_fails_after_fua_writes(std::uint32_t strips) {
   return read_after_restart(s, {0, 1, 2});
 }
 
+// One strip loses an unflushed write and another stays away, so peering drops it. The owner runs on.
+std::string peering_drops_a_write() {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    Scenario s({.nodes = 5, .copies = 2, .data_strips = 2, .gateways = 2, .vdis = 2, .seed = seed});
+    EXPECT_TRUE(s.write_all(3, 1));
+    EXPECT_EQ(s.snapshot_disk(0, "t", 1), "");
+    EXPECT_EQ(s.write(3, 64, 8), Answer::ok);
+    EXPECT_EQ(s.read(3, 64, 8), Answer::ok);
+    EXPECT_EQ(s.flush(3), Answer::ok);
+    EXPECT_EQ(s.write(3, 0, 8), Answer::ok);
+    s.cut_power({0, 1});
+    s.world().all_lost_power();
+    s.start({0});
+    s.read(3, 0, 8);
+    if (std::string said = s.settle(); !said.empty()) return said;
+  }
+  return "";
+}
+
+TEST(OwnBlocks, AreForgottenWithADroppedWrite) { EXPECT_EQ(peering_drops_a_write(), ""); }
+
 TEST(OwnBlocks, ZerosHideTheSnapshotWithErasureCoding) { EXPECT_EQ(zeros_over_shared_blocks(), ""); }
 
 TEST(OwnBlocks, AreKnownWithoutOneStrip) {
@@ -107,6 +128,7 @@ TEST(OwnBlocks, PlantedBugsAreCaught) {
   EXPECT_NE(with_bug(SimBug::zeros_stay_shared, zeros_over_shared_blocks), "");
   EXPECT_NE(with_bug(SimBug::unsure_is_own, [] { return reads_without_a_strip(2); }), "");
   EXPECT_NE(with_bug(SimBug::widen_under_write, [] { return sectors_written_together(1); }), "");
+  EXPECT_NE(with_bug(SimBug::remember_lost_entries, peering_drops_a_write), "");
   EXPECT_NE(with_bug(SimBug::zero_before_entry, power_fails_during_a_trim), "");
   EXPECT_NE(with_bug(SimBug::fua_unsynced, [] { return power_fails_after_fua_writes(1); }), "");
 }

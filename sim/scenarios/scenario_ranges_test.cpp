@@ -148,7 +148,7 @@ TEST(Ranges, TheLossOfAnOwnerConcernsThePoolsOfItsVdis) {
   expect_only_with_bug(SimBug::owner_loss_concerns_no_pool, lose_the_owner_before_a_flush);
 }
 
-// A write of one sector copies its object from the snapshot. The entry that names the copy is delayed.
+// A trim of one sector copies its piece from the snapshot. The entry that names the copy is delayed.
 std::string collect_while_a_copy_is_unnamed() {
   Scenario s({.nodes = 8, .copies = 1, .gateways = 2, .vdis = 2, .objects = 16});
   constexpr std::uint32_t owner = 7;
@@ -163,12 +163,12 @@ std::string collect_while_a_copy_is_unnamed() {
   EXPECT_EQ(std::ranges::count(holders, s.leader()), 0);
   EXPECT_TRUE(s.write(owner, 1, 1) == Answer::ok && s.flush(owner) == Answer::ok);
   s.one_way({owner}, holders);
-  const auto write = s.ask(OpClass::write, owner, index * Scenario::object + 1, 1);
+  const auto trim = s.ask(OpClass::trim, owner, index * Scenario::object + 1, 1);
   s.run(milliseconds(200));
   s.kill({6});
   s.run(seconds(3));
   s.heal_network();
-  EXPECT_EQ(s.wait(write), Answer::ok);
+  EXPECT_EQ(s.wait(trim), Answer::ok);
   return s.settle();
 }
 

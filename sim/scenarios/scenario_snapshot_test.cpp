@@ -248,7 +248,7 @@ TEST(PlantedBugs, ADeletedSnapshotKeepsEverything) {
   planted_bug = SimBug::count;
 }
 
-// Writes of a part of a block copy what is around them. Who has only the copies loses power; the index does not.
+// Trims copy what is around them. Who has only the copies loses power; the index does not.
 std::string lose_power_after_copies(std::uint64_t seed) {
   constexpr std::uint32_t objects = 12;
   Scenario s({.nodes = 3, .copies = 1, .vdis = 2, .objects = objects, .seed = seed});
@@ -257,7 +257,7 @@ std::string lose_power_after_copies(std::uint64_t seed) {
   std::uint32_t node = 0;
   while (node < 2 && s.holds_index(node)) ++node;
   s.delay_syncs(node, true);
-  for (std::uint32_t i = 0; i < objects; ++i) s.ask(OpClass::write, 0, i * Scenario::object, 1);
+  for (std::uint32_t i = 0; i < objects; ++i) s.ask(OpClass::trim, 0, i * Scenario::object, 1);
   s.run(milliseconds(100));
   s.cut_power({node});
   s.delay_syncs(node, false);
