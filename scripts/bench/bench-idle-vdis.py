@@ -85,8 +85,7 @@ def measure(vdis: int, snapshots: int) -> None:
             grown = resident_kb(node) - before
             read, write = count_instructions(cluster, node)
         finally:
-            for each in cluster.nodes:
-                each.kill()
+            cluster.kill()
     print(f"| {vdis} | {grown} | {grown * 1024 // (vdis * (snapshots + 1))} | {read} | {write} |", flush=True)
 
 

@@ -68,8 +68,8 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, directory: Path, ports: range) -> None:
-        self.directory, self.ports = directory, ports
+    def __init__(self, directory: Path, ports: range, programs: Path = BINARIES) -> None:
+        self.directory, self.ports, self.programs = directory, ports, programs
         self.nodes: list[Node] = []
 
     def start(self, count: int, *options: str, each: Sequence[Sequence[object]] = ()) -> list[Node]:
@@ -80,7 +80,7 @@ class Cluster:
         for index in range(count):
             seed = ["--seed", f"{HOST}:{self.ports[0]}"] if index else []
             self.nodes.append(Node(self.directory / f"node{index}", self.ports[2 * index], self.ports[-1 - index],
-                                   [*seed, *options, *map(str, each[index] if each else ())]))
+                                   [*seed, *options, *map(str, each[index] if each else ())], self.programs))
             self.nodes[-1].start()
         wait_until(f"{count} nodes to join", self.all_up)
         self.nodes[0].dog("cluster", "format", "-c", min(count, 3))
@@ -93,6 +93,10 @@ class Cluster:
 
     def wait_healthy(self) -> None:
         wait_until("a healthy cluster", lambda: self.nodes[0].run_dog("cluster", "check").returncode == 0)
+
+    def kill(self) -> None:
+        for node in self.nodes:
+            node.kill()
 
     def close(self) -> None:
         """Kills the nodes. Fails if one has exited by itself."""
