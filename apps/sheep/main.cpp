@@ -161,7 +161,7 @@ void define(sd::options::CommandLine& app, Arguments& a) {
       .range(0, 1000)
       .unit(Unit::microseconds);
   app.option("--io-engine", a.io_engine,
-             "I/O engine for drives; auto uses io_uring if it is available, otherwise threads")
+             "I/O engine for drives and sockets; auto uses io_uring if it is available, otherwise threads")
       .show_default()
       .one_of({"auto", "uring", "threads"});
   app.option("--cluster-driver", a.cluster_driver,

@@ -72,17 +72,19 @@ std::expected<std::unique_ptr<DiskDriver>, std::string> DiskDriver::create(DiskD
                                                                            Log log) {
   if (options.journal_directory.empty()) options.journal_directory = options.directory + "/journal";
   std::unique_ptr<DiskEngine> engine;
-  if (options.engine != DiskEngineKind::threads) {
-    auto uring = make_uring_engine();
+  if (options.ring) {
+    engine = make_uring_engine(options.ring, true);
+  } else if (options.engine != DiskEngineKind::threads) {
+    auto uring = Uring::create();
     if (uring)
-      engine = std::move(*uring);
+      engine = make_uring_engine(std::move(*uring), false);
     else if (options.engine == DiskEngineKind::uring)
       return std::unexpected(std::move(uring.error()));
     else
       log.info(uring.error());
   }
   if (!engine) engine = make_thread_engine(options.image ? image_threads : 2);
-  if (options.image) engine = make_image_engine(std::move(engine));
+  if (options.image) engine = make_image_engine(std::move(engine), options.ring != nullptr);
   return std::make_unique<DiskDriver>(std::move(options), pool, std::move(log), std::move(engine));
 }
 
@@ -101,8 +103,11 @@ DiskDriver::~DiskDriver() {
   noted_.clear();
   starved_.clear();
   while (!in_flight_.empty()) {
-    pollfd p{engine_->wait_fd(), POLLIN, 0};
-    ::poll(&p, 1, 100);
+    engine_->submit();
+    if (options_.ring) options_.ring->start();
+    pollfd waits[] = {{engine_->wait_fd(), POLLIN, 0}, {options_.ring ? options_.ring->fd() : -1, POLLIN, 0}};
+    ::poll(waits, std::size(waits), 100);
+    if (options_.ring) options_.ring->submit();
     ended_.clear();
     engine_->reap(ended_);
     for (DiskTask* task : ended_) {

@@ -49,6 +49,8 @@ struct DiskDriverOptions {
   std::shared_ptr<const secure::DataKey> key = nullptr;      // null: nothing is encrypted
   std::shared_ptr<std::atomic<bool>> tree_wanted = nullptr;  // see FileCache::follow
   std::shared_ptr<ExtentImage> image = nullptr;              // null: a file store
+  // The reactor's ring, for a drive that has no other driver. Null: the driver has an engine of its own.
+  std::shared_ptr<Uring> ring = nullptr;
 };
 
 class DiskDriver {
@@ -81,7 +83,8 @@ class DiskDriver {
   std::chrono::nanoseconds oldest() const;
   // How long syncs of files have taken since the start.
   const Latencies& syncs() const { return syncs_; }
-  // Readable when an operation in flight has ended: call `poll`.
+  // Readable when an operation in flight has ended: call `poll`. Operations on the reactor's ring wake the reactor
+  // instead; -1 if there can be no others.
   int wait_fd() const { return engine_->wait_fd(); }
   const char* engine_name() const { return engine_->name(); }
 

@@ -10,13 +10,14 @@
 
 #include "core/file_io/disk.hpp"
 #include "runtime/node/file_cache.hpp"
+#include "runtime/node/uring.hpp"
 
 namespace sd::runtime {
 
 class ExtentImage;
 
 // One DiskOp on its way. The iovecs point into op.slices or data.
-struct DiskTask {
+struct DiskTask : UringRequest {
   enum class Call : std::uint8_t { readv, writev, fdatasync, fsync, punch, unlink, sync_image, discard } call{};
   DiskOp op;
   std::shared_ptr<OpenFile> file;
@@ -29,7 +30,6 @@ struct DiskTask {
   boost::container::small_vector<iovec, 16> iov;
   std::size_t first_iov = 0;  // those before it are done with
   Slice data;                 // of a read; of a write, if it is encrypted or was not aligned
-  int result = 0;             // of the system call: what it returned, or -errno
   std::uint64_t began = 0;    // nanoseconds, of the monotonic clock
   std::size_t place = 0;      // among those in the engine
 
@@ -48,14 +48,14 @@ class DiskEngine {
   virtual void submit() = 0;
   // Appends what has ended; never blocks.
   virtual void reap(std::vector<DiskTask*>& ended) = 0;
-  // Readable (poll, level-triggered) while `reap` has something to return.
+  // Readable (poll, level-triggered) while `reap` has something to return. -1: the engine is on a shared ring.
   virtual int wait_fd() const = 0;
 };
 
-// The error names the missing kernel feature.
-std::expected<std::unique_ptr<DiskEngine>, std::string> make_uring_engine();
+// `shared`: the loop submits the ring's entries and waits for them.
+std::unique_ptr<DiskEngine> make_uring_engine(std::shared_ptr<Uring> ring, bool shared);
 std::unique_ptr<DiskEngine> make_thread_engine(unsigned threads);
-// Adds the calls sync_image and discard to an engine.
-std::unique_ptr<DiskEngine> make_image_engine(std::unique_ptr<DiskEngine> transfers);
+// Adds the calls sync_image and discard to an engine. `takes_syncs`: that one performs the syncs.
+std::unique_ptr<DiskEngine> make_image_engine(std::unique_ptr<DiskEngine> transfers, bool takes_syncs);
 
 }  // namespace sd::runtime

@@ -6,11 +6,13 @@
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <fstream>
 #include <random>
 #include <thread>
 
@@ -30,6 +32,18 @@ std::size_t direct_alignment(int fd, bool device) {
     return std::max(status.stx_dio_offset_align, status.stx_dio_mem_align);
 #endif
   return limits::block_size;
+}
+
+// The kernel sends such a device no flush either. A partition has the queue of its drive.
+bool writes_through(int fd) {
+  struct stat status{};
+  if (::fstat(fd, &status) != 0 || !S_ISBLK(status.st_mode)) return false;
+  for (const char* queue : {"queue", "../queue"}) {
+    std::ifstream file(
+        fmt::format("/sys/dev/block/{}:{}/{}/write_cache", major(status.st_rdev), minor(status.st_rdev), queue));
+    if (std::string mode; std::getline(file, mode)) return mode == "write through";
+  }
+  return false;
 }
 
 }  // namespace
@@ -66,6 +80,7 @@ std::expected<std::shared_ptr<ExtentImage>, std::string> ExtentImage::open(const
     return std::unexpected(fmt::format("{} has sectors of {} bytes; at most 4096 are supported", path, unit));
   image->direct_ = unit <= limits::block_size && ::fcntl(image->fd(), F_SETFL, O_DIRECT) == 0;
   if (image->direct_) image->alignment_ = unit;
+  image->writes_through_ = image->direct_ && writes_through(image->fd());
   // Only the owner may ask for O_NOATIME.
   const int mode = image->direct_ ? O_DIRECT : 0;
   if (::fcntl(image->fd(), F_SETFL, mode | O_NOATIME) != 0) ::fcntl(image->fd(), F_SETFL, mode);
@@ -201,9 +216,20 @@ std::expected<bool, std::string> ExtentImage::grow() {
 
 int ExtentImage::sync() {
   const std::lock_guard lock(sync_mutex_);
-  while (sync_error_ == 0 && ::fdatasync(fd()) != 0)
-    if (errno != EINTR) sync_error_ = errno == EAGAIN ? EIO : errno;  // callers would retry EAGAIN
+  while (sync_error_ == 0 && ::fdatasync(fd()) != 0) note_sync(errno);
   return sync_error_;
+}
+
+int ExtentImage::note_sync(int error) {
+  if (error == EINTR) return error;
+  if (error != 0 && sync_error_ == 0) sync_error_ = error == EAGAIN ? EIO : error;  // callers would retry EAGAIN
+  return sync_error_;
+}
+
+void ExtentImage::check_write_cache() {
+  if (!writes_through_ || writes_through(fd())) return;
+  writes_through_ = false;
+  sync();
 }
 
 int ExtentImage::discard(Region range) {

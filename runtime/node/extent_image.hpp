@@ -59,8 +59,15 @@ class ExtentImage {
   // These return 0 or an errno value. The kernel reports a lost write to one sync only, whichever region it was in. So
   // syncs run one at a time, and all fail once one has.
   int sync();
+  // The result of a sync that the caller has made itself, on the only thread that syncs the image.
+  int note_sync(int error);
   int discard(Region range);
   bool can_discard() const { return discards_; }
+
+  // False for a device without a volatile cache, where a direct write is durable when it completes.
+  bool needs_syncs() const { return !writes_through_ || sync_error_ != 0; }
+  // Notices a cache that was turned on. One that was turned off may still hold data, so syncs then continue.
+  void check_write_cache();
 
  private:
   int claim(Access access);
@@ -77,7 +84,8 @@ class ExtentImage {
   std::size_t alignment_ = 1;
   std::atomic<bool> discards_{false};
   std::mutex sync_mutex_;
-  int sync_error_ = 0;
+  std::atomic<int> sync_error_{0};
+  std::atomic<bool> writes_through_{false};
 };
 
 }  // namespace sd::runtime

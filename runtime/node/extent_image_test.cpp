@@ -182,30 +182,39 @@ class ExtentRegions : public ExtentDirectory, public ::testing::WithParamInterfa
     if (std::get<bool>(GetParam())) drive_.key = secure::draw_data_key().value();
     make_driver();
   }
+  // `uring` stands for the reactor's ring, and `automatic` for one of the driver's own.
   void make_driver() {
+    if (std::get<0>(GetParam()) == DiskEngineKind::uring) ring_ = Uring::create().value();
     driver_ = DiskDriver::create({.directory = path_,
                                   .journal_directory = "",
                                   .engine = std::get<0>(GetParam()),
                                   .key = drive_.key,
-                                  .image = drive_.image},
+                                  .image = drive_.image,
+                                  .ring = ring_},
                                  pool_, Log::none())
                   .value();
   }
   DiskDone run(Kind kind, FileKind file, std::uint64_t offset = 0, std::uint32_t length = 0,
                std::vector<Slice> slices = {}) {
     driver_->start({kind, {file}, 0, offset, length, std::move(slices)});
+    return wait_for(1).front();
+  }
+  std::vector<DiskDone> wait_for(std::size_t results) {
     std::vector<DiskDone> done;
-    for (driver_->poll(done, SIZE_MAX); done.empty(); driver_->poll(done, SIZE_MAX)) {
-      pollfd wait{driver_->wait_fd(), POLLIN, 0};
+    for (driver_->poll(done, SIZE_MAX); done.size() < results; driver_->poll(done, SIZE_MAX)) {
+      if (ring_) ring_->start();
+      pollfd wait{ring_ ? ring_->fd() : driver_->wait_fd(), POLLIN, 0};
       EXPECT_NE(::poll(&wait, 1, 60'000), 0);
+      if (ring_) ring_->submit();
     }
-    return done.front();
+    return done;
   }
   Status write(FileKind file, std::uint64_t offset, const std::string& text) {
     return run(Kind::write, file, offset, 0, {pool_.copy_of(text)}).status;
   }
 
   BufferPool pool_;
+  std::shared_ptr<Uring> ring_;
   std::unique_ptr<DiskDriver> driver_;
 };
 
@@ -255,14 +264,16 @@ TEST_P(ExtentRegions, AFailedSyncFailsLaterOnesOfEveryRegionAndDriver) {
   unsyncable.fd = ::open("/dev/null", O_RDWR | O_CLOEXEC);
   if (real.fd < 0 || unsyncable.fd < 0) FAIL() << "cannot open a descriptor";
   ::dup2(unsyncable.fd, drive_.image->fd());
-  EXPECT_EQ(run(Kind::sync, FileKind::trial).status, Status::io_error);
+  for (const FileKind kind : region_kinds) driver_->start({Kind::sync, {kind}, 0, 0, 0, {}});
+  for (const DiskDone& done : wait_for(std::size(region_kinds))) EXPECT_EQ(done.status, Status::io_error);
   ::dup2(real.fd, drive_.image->fd());
   make_driver();
   for (const FileKind kind : region_kinds) EXPECT_EQ(run(Kind::sync, kind).status, Status::io_error);
 }
 
 INSTANTIATE_TEST_SUITE_P(Engines, ExtentRegions,
-                         ::testing::Combine(::testing::Values(DiskEngineKind::automatic, DiskEngineKind::threads),
+                         ::testing::Combine(::testing::Values(DiskEngineKind::automatic, DiskEngineKind::uring,
+                                                              DiskEngineKind::threads),
                                             ::testing::Bool()));
 
 }  // namespace extent_image_test

@@ -54,7 +54,7 @@ struct OpenDisk {
   OpenDisk(asio::io_context& io, std::unique_ptr<DiskDriver> d, std::string at,
            std::shared_ptr<DataDirectory> holds = {})
       : path(std::move(at)), directory(std::move(holds)), driver(std::move(d)), event(io) {
-    event.assign(::dup(driver->wait_fd()));
+    if (driver->wait_fd() >= 0) event.assign(::dup(driver->wait_fd()));
   }
   // Nothing if the drive is gone. An extent store counts its free space itself.
   std::optional<UsableSpace> space() const {
@@ -94,7 +94,7 @@ struct Loop::Impl {
       : options(std::move(o)),
         log(std::move(l)),
         node(node_options(), pool, options.random_seed),
-        streams(io, node, effects, pool, log) {
+        streams(reactor, node, effects, pool, log) {
     guests.serve(node);
     if (options.keys) streams.use_keys(options.keys);
     if (options.data_port)
@@ -113,7 +113,6 @@ struct Loop::Impl {
   void perform();
   void send();
   void flush();
-  void arm_deadline();
   void arm_disks();
   std::expected<void, std::string> open_disk(std::uint8_t number, Drive&& found, bool follows_cluster = true);
   std::expected<void, std::string> add_disk(std::uint8_t number, const DiskDriverOptions& driver,
@@ -149,6 +148,7 @@ struct Loop::Impl {
                   std::max<std::size_t>(options.memory, 4 * limits::max_nbd_payload), block_source(huge_pages)};
   asio::io_context io{BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO};  // one thread runs it
   std::optional<Watchdog> watchdog;                            // until everything else is gone
+  Reactor reactor{io, options.disk.engine != DiskEngineKind::threads};
   Polling polling{options.poll};
   Time poll_sockets_at = 0;
   Effects effects, performing;
@@ -162,8 +162,8 @@ struct Loop::Impl {
   StreamDriver streams;
   std::optional<DatagramDriver> datagrams;  // the data plane, if there is one
   std::vector<DiskDone> done;
-  asio::steady_timer deadline_timer{io}, space_timer{io}, stop_timer{io}, starved_timer{io};
-  Time armed_deadline = never;
+  asio::steady_timer space_timer{io}, stop_timer{io}, starved_timer{io};
+  Time deadline = never;  // of the next tick
   bool starved_armed = false;
   asio::signal_set signals{io, SIGTERM, SIGINT}, harmless_signals{io, SIGHUP, SIGUSR1, SIGUSR2};
   bool stopping = false;
@@ -176,7 +176,10 @@ struct Loop::Impl {
   secure::KeyWatch key_watch{"node " + to_string(options.node.address), options.key_paths, options.keys,
                              [this](const std::string& text) { log.warning(text); }};
   ServiceManager manager;
-  Inspector inspector{[this](Inspector::Answer to) { asio::post(io, [this, to = std::move(to)] { answer(to); }); }};
+  Inspector inspector{[this](Inspector::Answer to) {
+    asio::post(io, [this, to = std::move(to)] { answer(to); });
+    reactor.wake();
+  }};
 };
 
 std::expected<void, std::string> Loop::Impl::open() {
@@ -195,6 +198,7 @@ std::expected<void, std::string> Loop::Impl::open() {
   auto image = open_store(options.disk.directory, journal, first, log);
   if (!image) return std::unexpected(std::move(image.error()));
   options.disk.image = std::move(*image);
+  if (options.node.loops <= 1) options.disk.ring = reactor.ring();
   if (!options.drives.layout) options.disk.tree_wanted = std::make_shared<std::atomic<bool>>();
   if (auto ok = add_disk(0, options.disk, {}); !ok) return ok;
   if (auto ok = open_cache(); !ok) return ok;
@@ -249,7 +253,7 @@ int Loop::Impl::run() {
   settle();
   while (exit_code < 0) {
     if (work_left)
-      io.poll();
+      reactor.poll();
     else
       wait_for_work();
     settle();
@@ -266,21 +270,21 @@ int Loop::Impl::run() {
   return exit_code;
 }
 
-// Runs one handler, unless a guest has a request first.
+// Runs some handlers, unless a guest has a request first.
 void Loop::Impl::wait_for_work() {
-  const Time began = steady_now(), until = began + polling.window();
+  const Time began = steady_now(), until = std::min(began + polling.window(), deadline);
   for (Time now = began; now < until; now = steady_now()) {
     // Looking at the guests' queues needs no system call, so it is done more often.
     if (!node.polls_guests() || now >= poll_sockets_at) {
       poll_sockets_at = now + socket_poll_interval;
-      if (io.poll_one() > 0) return polling.waited(now - began);
+      if (reactor.poll()) return polling.waited(now - began);
     }
     if (node.guests_have_work()) return polling.waited(now - began);
   }
   if (node.let_guests_sleep())
-    io.run_one();
+    reactor.wait(deadline);
   else
-    io.poll_one();
+    reactor.poll();
   polling.waited(steady_now() - began);
 }
 
@@ -291,6 +295,7 @@ void Loop::Impl::settle() {
   work_left = false;
   const Time began = steady_now();
   for (auto& [number, loop] : loops) loop.thread.reports().stay_awake();
+  if (began >= deadline) node.tick(began, effects);
   if (node.guests_have_work()) node.poll_guests(began, effects);
   for (;;) {
     perform();
@@ -328,7 +333,7 @@ void Loop::Impl::settle() {
     exit_code = 0;
     return;
   }
-  arm_deadline();
+  deadline = node.next_deadline();
   arm_disks();
   arm_loops();
 }
@@ -508,28 +513,13 @@ void Loop::Impl::flush() {
   if (datagrams) datagrams->flush();
 }
 
-// Only a nearer deadline moves the timer: one that fires too early costs a call of tick, and moving it for each request
-// would cost more.
-void Loop::Impl::arm_deadline() {
-  const Time next = node.next_deadline();
-  if (next >= armed_deadline) return;
-  armed_deadline = next;
-  const Time now = steady_now();
-  deadline_timer.expires_after(std::chrono::nanoseconds(next > now ? next - now : 0));
-  deadline_timer.async_wait([this](boost::system::error_code error) {
-    if (error) return;
-    armed_deadline = never;
-    node.tick(steady_now(), effects);
-  });
-}
-
 void Loop::Impl::arm_disks() {
   for (const auto& [number, each] : disks) {
     if (each->driver->starved() && !std::exchange(starved_armed, true)) {
       starved_timer.expires_after(DiskDriver::starved_retry);
       starved_timer.async_wait([this](boost::system::error_code) { starved_armed = false; });
     }
-    if (each->armed || each->driver->in_flight() == 0) continue;
+    if (each->armed || !each->event.is_open() || each->driver->in_flight() == 0) continue;
     each->armed = true;
     each->event.async_wait(asio::posix::stream_descriptor::wait_read,
                            [one = each](boost::system::error_code) { one->armed = false; });
@@ -554,6 +544,7 @@ void Loop::Impl::update_space() {
   std::vector<std::uint8_t> dead;  // nobody may write there for hours, so nothing else would tell
   for (const auto& [number, each] : disks) {
     if (number == cache_file.disk) continue;
+    if (each->image) each->image->check_write_cache();
     if (each->image && each->image->is_device()) follow_device_size(number, *each);
     const auto space = each->space();
     if (!space || (each->directory && each->directory->was_replaced())) {

@@ -21,6 +21,8 @@
 #include "runtime/net/release_probe.hpp"
 #include "runtime/net/unix_listener.hpp"
 #include "runtime/node/file_cache.hpp"
+#include "runtime/node/send_batch.hpp"
+#include "runtime/node/stream_socket.hpp"
 #include "runtime/secure/channel.hpp"
 
 namespace sd::runtime {
@@ -28,7 +30,7 @@ namespace sd::runtime {
 namespace {
 
 constexpr std::size_t read_budget = 256u << 10;  // bytes taken from one stream before others have their turn
-constexpr std::size_t max_segments = 64;         // of one gathering write
+constexpr std::size_t sends_per_batch = 16;
 constexpr auto dial_timeout = std::chrono::seconds(3);
 constexpr auto close_timeout = std::chrono::seconds(1);
 constexpr auto accept_pause = std::chrono::milliseconds(100);
@@ -85,10 +87,10 @@ void tune(int fd, int family) {
 }  // namespace
 
 struct StreamDriver::Stream {
-  Stream(asio::io_context& io, int fd, StreamId stream_id) : descriptor(io, fd), timer(io), id(stream_id) {}
-  int fd() { return descriptor.native_handle(); }
+  Stream(Reactor& reactor, int fd, StreamId stream_id) : socket(reactor, fd), timer(reactor.io()), id(stream_id) {}
+  int fd() const { return socket.fd(); }
 
-  asio::posix::stream_descriptor descriptor;
+  StreamSocket socket;
   asio::steady_timer timer;  // of a dial, or of a close that waits for its output
   StreamId id;
   Endpoint dialed;  // none: the other side has dialed
@@ -96,6 +98,7 @@ struct StreamDriver::Stream {
   bool reading = false;     // a wait for input is under way, or a read is about to run
   bool write_wait = false;  // the socket is full
   bool noted = false;       // in to_write_
+  bool batched = false;     // write_together has taken some of its output
   bool closing = false;     // the node has closed it; output is still being sent
   bool gone = false;
   bool watched = false;  // by hang_ups_
@@ -120,12 +123,15 @@ struct StreamDriver::Listener {
   bool paused = false;  // nothing is accepted until the timer ends
 };
 
-StreamDriver::StreamDriver(asio::io_context& io, Node& node, Effects& effects, BufferPool& pool, Log log)
-    : io_(io), node_(node), effects_(effects), pool_(pool), log_(std::move(log)) {}
+StreamDriver::StreamDriver(Reactor& reactor, Node& node, Effects& effects, BufferPool& pool, Log log)
+    : reactor_(reactor), io_(reactor.io()), node_(node), effects_(effects), pool_(pool), log_(std::move(log)) {}
 
 StreamDriver::~StreamDriver() {
   stop_accepting();
-  for (auto& [id, stream] : streams_) stream->gone = true;
+  for (auto& [id, stream] : streams_) {
+    stream->gone = true;
+    stream->socket.close();
+  }
 }
 
 StreamDriver::StreamPtr StreamDriver::find(StreamId id) const {
@@ -215,7 +221,7 @@ void StreamDriver::adopt(int fd, const Listener& listener, const Endpoint& from)
     ::close(fd);
     return;
   }
-  auto stream = std::make_shared<Stream>(io_, fd, id);
+  auto stream = std::make_shared<Stream>(reactor_, fd, id);
   stream->from = from;
   stream->undecided = keys_ && listener.service != Service::nbd;
   streams_[id] = stream;
@@ -263,12 +269,12 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
   if (fd < 0) {
     log_.warning(fmt::format("cannot create a socket: {}", std::strerror(errno)));
     // The node must not hear of it inside its own call.
-    asio::post(io_, [this, id] { node_.on_dialed(steady_now(), id, DialResult::failed, effects_); });
+    reactor_.defer([this, id] { node_.on_dialed(steady_now(), id, DialResult::failed, effects_); });
     return;
   }
   tune(fd, address.ss_family);
   set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, peer_unsent);
-  auto stream = std::make_shared<Stream>(io_, fd, id);
+  auto stream = std::make_shared<Stream>(reactor_, fd, id);
   stream->connecting = true;
   stream->dialed = stream->from = to;
   stream->secure = secure;
@@ -276,7 +282,7 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
   if (::connect(fd, reinterpret_cast<const sockaddr*>(&address), size) != 0 && errno != EINPROGRESS && errno != EINTR) {
     const DialResult result = errno == ECONNREFUSED ? DialResult::refused : DialResult::failed;
     complain_of_seed(to, fmt::format("cannot be reached: {}", std::strerror(errno)));
-    asio::post(io_, [this, stream, result] {
+    reactor_.defer([this, stream, result] {
       if (stream->gone) return;
       forget(stream);
       node_.on_dialed(steady_now(), stream->id, result, effects_);
@@ -290,10 +296,9 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
     forget(stream);
     node_.on_dialed(steady_now(), stream->id, DialResult::failed, effects_);
   });
-  stream->descriptor.async_wait(asio::posix::stream_descriptor::wait_write,
-                                [this, stream](boost::system::error_code error) {
-                                  if (!error && !stream->gone) on_connected(stream);
-                                });
+  stream->socket.wait_write([this, stream] {
+    if (!stream->gone) on_connected(stream);
+  });
 }
 
 void StreamDriver::on_connected(const StreamPtr& stream) {
@@ -318,12 +323,10 @@ void StreamDriver::on_connected(const StreamPtr& stream) {
 
 void StreamDriver::wait_read(StreamPtr waiting) {
   waiting->reading = true;
-  auto& descriptor = waiting->descriptor;
-  descriptor.async_wait(asio::posix::stream_descriptor::wait_read,
-                        [this, stream = std::move(waiting)](boost::system::error_code error) {
-                          if (error || stream->gone) return;
-                          read(stream);
-                        });
+  StreamSocket& socket = waiting->socket;
+  socket.wait_read([this, stream = std::move(waiting)] {
+    if (!stream->gone) read(stream);
+  });
 }
 
 void StreamDriver::wait_read_after_flush(const StreamPtr& stream) {
@@ -333,14 +336,14 @@ void StreamDriver::wait_read_after_flush(const StreamPtr& stream) {
 
 void StreamDriver::read_soon(const StreamPtr& stream) {
   stream->reading = true;
-  asio::post(io_, [this, stream] {
+  reactor_.defer([this, stream] {
     if (!stream->gone) read(stream);
   });
 }
 
 void StreamDriver::read(const StreamPtr& stream) {
   stream->reading = false;
-  if (stream->watched) hang_ups_.poll();
+  if (stream->watched && reactor_.may_have_events()) hang_ups_.poll();
   if (stream->closing || stream->hung_up || stream->gone) return;
   if (stream->undecided && !begins_with_tls(stream)) return;
   if (stream->channel) return read_secure(stream);
@@ -348,7 +351,7 @@ void StreamDriver::read(const StreamPtr& stream) {
   for (;;) {
     const std::span<std::byte> buffer = node_.receive_buffer(stream->id);
     if (buffer.empty()) return;  // until the node says resume
-    const ssize_t n = ::recv(stream->fd(), buffer.data(), buffer.size(), MSG_DONTWAIT);
+    const ssize_t n = stream->socket.receive(buffer);
     if (n > 0) {
       if (stream->dialed != Endpoint{})  // nodes answer on connections of their own
         complain_of_seed(stream->dialed, "does not speak the peer protocol: another service uses that port");
@@ -374,9 +377,10 @@ void StreamDriver::on_hang_up(StreamId id) {
   // Nothing was asked for yet, and reading finds the reason for a failed TLS handshake.
   if (stream->channel && !stream->proved) return;
   stream->hung_up = true;
+  stream->socket.end_read_ahead();
   secure::Channel* channel = stream->channel.get();
   const auto receive = [&](std::span<std::byte> to) {
-    return static_cast<std::size_t>(std::max<ssize_t>(::recv(stream->fd(), to.data(), to.size(), MSG_DONTWAIT), 0));
+    return static_cast<std::size_t>(std::max<ssize_t>(stream->socket.receive(to), 0));
   };
   const auto decrypt = [&](std::span<std::byte> to) {
     for (;;) {
@@ -419,6 +423,9 @@ void StreamDriver::note_close(StreamId id) { to_close_.push_back(id); }
 void StreamDriver::send() {
   while (!to_write_.empty()) {
     writing_.swap(to_write_);
+    if (reactor_.ring() && (writing_.size() > 1 || reactor_.ring()->has_new_entries()))
+      for (std::size_t at = 0; at < writing_.size(); at += sends_per_batch)
+        write_together(std::span(writing_).subspan(at, std::min(sends_per_batch, writing_.size() - at)));
     for (const StreamPtr& stream : writing_) {
       stream->noted = false;
       if (!stream->gone) write(stream);
@@ -437,21 +444,41 @@ void StreamDriver::flush() {
   to_wait_.clear();
 }
 
+// Sends the front of each stream's output. `write` then handles the rest, and meets any error again.
+void StreamDriver::write_together(std::span<const StreamPtr> streams) {
+  std::array<Send, sends_per_batch> sends;
+  std::array<OutQueue*, sends_per_batch> queues{};
+  for (std::size_t i = 0; i < streams.size(); ++i) {
+    Stream& stream = *streams[i];
+    if (stream.gone || stream.write_wait) continue;
+    if (stream.channel && (!stream.proved || !stream.channel->output().empty())) continue;
+    queues[i] = node_.output(stream.id);
+    if (!queues[i] || queues[i]->empty()) continue;
+    stream.batched = true;
+    sends[i].fd = stream.fd();
+    if (stream.channel) {
+      stream.channel->write(*queues[i]);
+      sends[i](stream.channel->output());
+    } else {
+      queues[i]->peek(Send::max_segments, sends[i]);
+    }
+  }
+  send_batch(*reactor_.ring(), std::span(sends).first(streams.size()));
+  for (std::size_t i = 0; i < streams.size(); ++i) {
+    if (sends[i].result <= 0) continue;
+    const auto sent = static_cast<std::size_t>(sends[i].result);
+    streams[i]->channel ? streams[i]->channel->sent(sent) : queues[i]->consume(sent);
+  }
+}
+
 void StreamDriver::write(const StreamPtr& stream) {
   if (stream->channel) return write_secure(stream);
   OutQueue* queue = node_.output(stream->id);
-  if (!queue || queue->empty()) return;
+  if (!std::exchange(stream->batched, false) && (!queue || queue->empty())) return;
   for (; queue && !queue->empty(); queue = node_.output(stream->id)) {
-    std::array<iovec, max_segments> segments;
-    std::size_t count = 0, total = 0;
-    queue->peek(max_segments, [&](std::span<const std::byte> bytes) {
-      segments[count++] = {const_cast<std::byte*>(bytes.data()), bytes.size()};
-      total += bytes.size();
-    });
-    msghdr message{};
-    message.msg_iov = segments.data();
-    message.msg_iovlen = count;
-    const ssize_t n = ::sendmsg(stream->fd(), &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+    Send next;
+    queue->peek(Send::max_segments, next);
+    const ssize_t n = ::sendmsg(stream->fd(), &next.message, Send::flags);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0 && errno != EAGAIN) {
       forget(stream);
@@ -459,21 +486,20 @@ void StreamDriver::write(const StreamPtr& stream) {
       return;
     }
     if (n > 0) queue->consume(static_cast<std::size_t>(n));
-    if (n < 0 || static_cast<std::size_t>(n) < total) return wait_write(stream);
+    if (n < 0 || static_cast<std::size_t>(n) < next.size) return wait_write(stream);
   }
   node_.on_drained(steady_now(), stream->id, effects_);
   if (stream->begins_tls) begin_tls(stream);
 }
 
 void StreamDriver::wait_write(const StreamPtr& stream) {
-  stream->write_wait = true;
-  stream->descriptor.async_wait(asio::posix::stream_descriptor::wait_write,
-                                [this, stream](boost::system::error_code error) {
-                                  stream->write_wait = false;
-                                  if (error || stream->gone) return;
-                                  write(stream);
-                                  if (stream->closing && !stream->gone && !stream->write_wait) begin_close(stream);
-                                });
+  if (std::exchange(stream->write_wait, true)) return;
+  stream->socket.wait_write([this, stream = stream] {
+    stream->write_wait = false;
+    if (stream->gone) return;
+    write(stream);
+    if (stream->closing && !stream->gone && !stream->write_wait) begin_close(stream);
+  });
 }
 
 // The node has closed it. What is queued still goes out, if the other side takes it soon.
@@ -502,12 +528,11 @@ void StreamDriver::begin_close(const StreamPtr& stream) {
 
 void StreamDriver::forget(const StreamPtr& stream) {
   stream->gone = true;
-  boost::system::error_code ignored;
   // Other nodes take an end in order for the end of this process: see node.hpp.
   constexpr struct ::linger reset{1, 0};
   if (stream->dialed != Endpoint{}) ::setsockopt(stream->fd(), SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
   stream->timer.cancel();
-  stream->descriptor.close(ignored);
+  stream->socket.close();
   if (const auto found = streams_.find(stream->id); found != streams_.end() && found->second == stream)
     streams_.erase(found);
   for (const auto& listener : listeners_)
@@ -576,7 +601,7 @@ void StreamDriver::read_secure(const StreamPtr& stream) {
     if (!more) return wait_read_after_flush(stream);
     if (taken >= read_budget) return read_soon(stream);
     const std::span<std::byte> buffer = channel.receive_buffer();
-    const ssize_t n = ::recv(stream->fd(), buffer.data(), buffer.size(), MSG_DONTWAIT);
+    const ssize_t n = stream->socket.receive(buffer);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0 && errno == EAGAIN) return wait_read_after_flush(stream);
     if (n <= 0) {
@@ -634,7 +659,8 @@ bool StreamDriver::deliver(const StreamPtr& stream) {
 }
 
 void StreamDriver::write_secure(const StreamPtr& stream) {
-  bool took = false;
+  bool took = std::exchange(stream->batched, false);
+  if (took && !stream->channel->may_write()) return refuse(stream);
   for (;;) {
     if (!send_ciphertext(stream)) return;
     OutQueue* queue = stream->proved ? node_.output(stream->id) : nullptr;

@@ -1,7 +1,7 @@
 // Moves a node's bytes over TCP and Unix sockets: listens, dials, reads into the node's buffers, sends its output
 // queues.
 //
-// Used by one thread, inside the handlers of one io_context. Input runs straight into the node, which adds to the
+// Used by one thread, inside the handlers of one Reactor. Input runs straight into the node, which adds to the
 // loop's Effects; the loop then notes what they ask of streams and, once per turn, calls `flush`, so that all replies
 // of a turn leave in one system call.
 //
@@ -22,6 +22,7 @@
 
 #include "core/node/node.hpp"
 #include "runtime/net/hang_up_watch.hpp"
+#include "runtime/node/reactor.hpp"
 #include "runtime/os/clock.hpp"
 #include "runtime/os/log.hpp"
 #include "runtime/secure/keys.hpp"
@@ -33,7 +34,7 @@ namespace asio = boost::asio;
 class StreamDriver {
  public:
   // All references must outlive the driver.
-  StreamDriver(asio::io_context& io, Node& node, Effects& effects, BufferPool& pool, Log log);
+  StreamDriver(Reactor& reactor, Node& node, Effects& effects, BufferPool& pool, Log log);
   ~StreamDriver();  // closes everything; tells the node nothing
 
   // The error is a sentence for the user. Accepting begins with `accept_all`.
@@ -82,6 +83,7 @@ class StreamDriver {
   void read_soon(const StreamPtr& stream);
   void read(const StreamPtr& stream);
   void on_hang_up(StreamId id);
+  void write_together(std::span<const StreamPtr> streams);
   void write(const StreamPtr& stream);
   void wait_write(const StreamPtr& stream);
   void begin_close(const StreamPtr& stream);
@@ -102,6 +104,7 @@ class StreamDriver {
   void complain_of_seed(const Endpoint& dialed, std::string_view what);
   void explain_closed_seed(const Endpoint& dialed);
 
+  Reactor& reactor_;
   asio::io_context& io_;
   Node& node_;
   Effects& effects_;

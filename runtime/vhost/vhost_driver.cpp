@@ -30,7 +30,10 @@ vhost::Result<> VhostDriver::listen(const std::string& name) {
     remove(name);
     return std::unexpected(fmt::format("cannot listen on {}: {}", path_of(name), error.message()));
   }
-  boost::asio::post(io_, [this, name] { accept(name); });
+  listeners_.at(name).socket.async_wait(boost::asio::posix::stream_descriptor::wait_read,
+                                        [this, name](boost::system::error_code cancelled) {
+                                          if (!cancelled) accept(name);
+                                        });
   return {};
 }
 
