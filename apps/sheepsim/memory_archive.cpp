@@ -20,10 +20,12 @@ struct ArchiveFiles {
   struct File {
     std::string bytes;
     std::int64_t modified = 0;
+    std::uint64_t run = 0;  // of a save
   };
   std::map<std::string, File> saves;
   std::map<ContentHash, File> contents;
   std::int64_t clock = 0;
+  std::uint64_t run = 0;  // of the job that has the archive
 };
 
 class MemoryStorage final : public backup::ArchiveStorage {
@@ -45,7 +47,7 @@ class MemoryStorage final : public backup::ArchiveStorage {
     return read(files_.saves, name, backup::max_line_file_bytes);
   }
   void commit_save(const std::string& name, std::string_view line) override {
-    change([&] { files_.saves[name] = {std::string(line), ++files_.clock}; });
+    change([&] { files_.saves[name] = {std::string(line), ++files_.clock, files_.run}; });
   }
   void remove_save(const std::string& name) override {
     change([&] { files_.saves.erase(name); });
@@ -151,14 +153,16 @@ class JobThread final : public protection::BackupProcess {
 class MemoryArchive final : public protection::BackupArchive {
  public:
   std::unique_ptr<protection::BackupProcess> start(const client::BackupJob& job) override {
+    files_.run = job.run;
     return std::make_unique<JobThread>(files_, job);
   }
-  bool has(const std::string& save) override { return files_.saves.contains(save); }
+  bool has(std::uint64_t run) override { return !save_of(run).empty(); }
 
-  std::map<std::string, std::string> restore(const std::string& save) override try {
+  std::map<std::string, std::string> restore(std::uint64_t run) override try {
+    if (!has(run)) return {};
     const backup::Archive archive(std::make_unique<MemoryStorage>(files_, nullptr));
     std::map<std::string, std::string> vdis;
-    for (const backup::SavedDisk& disk : backup::read_save(archive, save).disks) {
+    for (const backup::SavedDisk& disk : backup::read_save(archive, save_of(run)).disks) {
       std::string& bytes = vdis[disk.name] = std::string(disk.size, '\0');
       for (const backup::SavedObject& object : backup::read_page(archive, disk, 0)) {
         const std::string data = object.content.exists() ? archive.get(object.content) : "";
@@ -178,11 +182,15 @@ class MemoryArchive final : public protection::BackupArchive {
   }
 
  private:
+  std::string save_of(std::uint64_t run) const {
+    const auto at = std::ranges::find(files_.saves, run, [](const auto& each) { return each.second.run; });
+    return at == files_.saves.end() ? "" : at->first;
+  }
   template <typename Key>
   Key spoil(std::map<Key, ArchiveFiles::File>& files, std::uint64_t number, Damage kind) {
     const auto at = std::next(files.begin(), static_cast<std::ptrdiff_t>(number));
     const Key key = at->first;
-    auto& [bytes, modified] = at->second;
+    auto& [bytes, modified, run] = at->second;
     if (kind == Damage::overwritten) modified = ++files_.clock;
     if (kind == Damage::deleted)
       files.erase(at);

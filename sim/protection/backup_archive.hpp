@@ -30,9 +30,10 @@ class BackupArchive {
 
   virtual ~BackupArchive() = default;
   virtual std::unique_ptr<BackupProcess> start(const client::BackupJob& job) = 0;
-  virtual bool has(const std::string& save) = 0;
+  // By run, because a clock that goes back can repeat a tag.
+  virtual bool has(std::uint64_t run) = 0;
   // The contents of each VDI, by name; nothing if any are damaged.
-  virtual std::map<std::string, std::string> restore(const std::string& save) = 0;
+  virtual std::map<std::string, std::string> restore(std::uint64_t run) = 0;
   // Of the file that `choice` selects. Returns its name, or nothing if there are no files.
   virtual std::string damage(Damage kind, std::uint64_t choice) = 0;
 };

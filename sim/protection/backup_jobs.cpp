@@ -18,7 +18,7 @@ void BackupJobs::begin() {
 void BackupJobs::on_transition(const Transition& change) {
   for (const auto& [name, schedule] : change.after.schedules)
     for (const cluster::ScheduleRun& run : schedule.runs) {
-      if (run.stage == cluster::ScheduleRun::Stage::saved && !was_damaged_ && !archive_->has(run.tag))
+      if (run.stage == cluster::ScheduleRun::Stage::saved && !was_damaged_ && !archive_->has(run.id))
         site_.fail("backup " + run.tag + " counts as saved and is not in the bucket");
       if (run.stage != cluster::ScheduleRun::Stage::pending) continue;
       Run& known = runs_[run.id];
@@ -68,14 +68,14 @@ void BackupJobs::poll(MachineId node) {
 
 void BackupJobs::start(MachineId node, const client::BackupJob& job) {
   if (attempt_) return report(node, job, {"another process is writing to the archive", true});
-  attempt_.emplace(node, job, archive_->start(job), archive_->has(job.tag));
+  attempt_.emplace(node, job, archive_->start(job), archive_->has(job.run));
   resume({});
 }
 
 void BackupJobs::resume(const Reply& reply) {
   if (!is_alive(attempt_->node)) return end_attempt({"its node has stopped"});
   const BackupProcess::Step step = attempt_->process->resume(reply);
-  if (attempt_->job.removal && attempt_->was_saved && !attempt_->disturbed && !archive_->has(attempt_->job.tag))
+  if (attempt_->job.removal && attempt_->was_saved && !attempt_->disturbed && !archive_->has(attempt_->job.run))
     checker_.check_removal(attempt_->job.schedule, attempt_->job.run);
   if (step.outcome) return end_attempt(*step.outcome);
   if (!step.request.empty()) return send(step, step.may_repeat ? 3 : 1);
@@ -100,7 +100,7 @@ void BackupJobs::end_attempt(const backup::JobOutcome& outcome) {
   if (!job.removal && outcome.error.empty()) check_verdicts(attempt, outcome);
   if (job.removal && (outcome.error.empty() || outcome.unreadable)) {
     checker_.on_backup_removed(job.schedule, job.run);
-    if (archive_->has(job.tag)) site_.fail("backup " + job.tag + " counts as removed and is in the bucket");
+    if (archive_->has(job.run)) site_.fail("backup " + job.tag + " counts as removed and is in the bucket");
   }
   report(attempt.node, job, outcome);
 }
@@ -115,7 +115,7 @@ void BackupJobs::report(MachineId node, const client::BackupJob& job, const back
 // --- Checking
 
 bool BackupJobs::restores(std::uint64_t run, const std::string& tag) {
-  const auto vdis = archive_->restore(tag);
+  const auto vdis = archive_->restore(run);
   if (vdis.size() != runs_.at(run).vdis) return false;
   for (const auto& [vdi, bytes] : vdis) {
     Image& image = *runs_.at(run).images.at(vdi);
@@ -145,7 +145,7 @@ void BackupJobs::check_verdicts(const Attempt& attempt, const backup::JobOutcome
     const bool is_whole = restores(run.run, run.tag);
     if (run.damage.empty() && !is_whole && !has_rot_ && !attempt.disturbed)
       site_.fail("backup " + run.tag + " counts as good and cannot be restored");
-    if (!run.damage.empty() && !was_damaged_ && archive_->has(run.tag))
+    if (!run.damage.empty() && !was_damaged_ && archive_->has(run.run))
       site_.fail("backup " + run.tag + " counts as damaged, although nothing is");
   }
 }
