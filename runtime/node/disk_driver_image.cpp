@@ -27,7 +27,7 @@ void DiskDriver::begin_in_image(DiskTask* task, std::vector<DiskDone>& done) {
   const auto region = task->image->region(op.file.kind);
   if (!region) return finish(task, op.kind == Kind::list ? 0 : ENOENT, done);
   if (op.kind == Kind::sync) {
-    if (!task->image->needs_syncs()) return finish(task, 0, done);
+    if (!task->image->needs_sync()) return finish(task, 0, done);
     task->call = DiskTask::Call::sync_image;
     return to_engine(task);
   }

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
-#include <fstream>
 #include <random>
 #include <thread>
 
@@ -34,16 +34,13 @@ std::size_t direct_alignment(int fd, bool device) {
   return limits::block_size;
 }
 
-// The kernel sends such a device no flush either. A partition has the queue of its drive.
-bool writes_through(int fd) {
+// Of a block device; -1 otherwise. A partition has the queue of its drive.
+int open_cache_setting(int fd) {
   struct stat status{};
-  if (::fstat(fd, &status) != 0 || !S_ISBLK(status.st_mode)) return false;
-  for (const char* queue : {"queue", "../queue"}) {
-    std::ifstream file(
-        fmt::format("/sys/dev/block/{}:{}/{}/write_cache", major(status.st_rdev), minor(status.st_rdev), queue));
-    if (std::string mode; std::getline(file, mode)) return mode == "write through";
-  }
-  return false;
+  if (::fstat(fd, &status) != 0 || !S_ISBLK(status.st_mode)) return -1;
+  const std::string device = fmt::format("/sys/dev/block/{}:{}", major(status.st_rdev), minor(status.st_rdev));
+  const int own = ::open((device + "/queue/write_cache").c_str(), O_RDONLY | O_CLOEXEC);
+  return own >= 0 ? own : ::open((device + "/../queue/write_cache").c_str(), O_RDONLY | O_CLOEXEC);
 }
 
 }  // namespace
@@ -80,7 +77,8 @@ std::expected<std::shared_ptr<ExtentImage>, std::string> ExtentImage::open(const
     return std::unexpected(fmt::format("{} has sectors of {} bytes; at most 4096 are supported", path, unit));
   image->direct_ = unit <= limits::block_size && ::fcntl(image->fd(), F_SETFL, O_DIRECT) == 0;
   if (image->direct_) image->alignment_ = unit;
-  image->writes_through_ = image->direct_ && writes_through(image->fd());
+  image->cache_setting_.fd = open_cache_setting(image->fd());
+  image->writes_through_ = image->direct_ && image->cache_setting_.fd >= 0;
   // Only the owner may ask for O_NOATIME.
   const int mode = image->direct_ ? O_DIRECT : 0;
   if (::fcntl(image->fd(), F_SETFL, mode | O_NOATIME) != 0) ::fcntl(image->fd(), F_SETFL, mode);
@@ -226,10 +224,13 @@ int ExtentImage::note_sync(int error) {
   return sync_error_;
 }
 
-void ExtentImage::check_write_cache() {
-  if (!writes_through_ || writes_through(fd())) return;
-  writes_through_ = false;
-  sync();
+// The kernel sends a write-through device no flush either.
+bool ExtentImage::needs_sync() {
+  if (!writes_through_ || sync_error_ != 0) return true;
+  std::array<char, 16> mode{};
+  const bool known = ::pread(cache_setting_.fd, mode.data(), mode.size() - 1, 0) > 0;
+  if (!known || std::string_view(mode.data()) != "write through\n") writes_through_ = false;
+  return !writes_through_;
 }
 
 int ExtentImage::discard(Region range) {

@@ -65,9 +65,8 @@ class ExtentImage {
   bool can_discard() const { return discards_; }
 
   // False for a device without a volatile cache, where a direct write is durable when it completes.
-  bool needs_syncs() const { return !writes_through_ || sync_error_ != 0; }
-  // Notices a cache that was turned on. One that was turned off may still hold data, so syncs then continue.
-  void check_write_cache();
+  // Each call reads the setting, since an operator can change it.
+  bool needs_sync();
 
  private:
   int claim(Access access);
@@ -77,7 +76,7 @@ class ExtentImage {
   Region tail_of(const ExtentLabel& label) const;
 
   std::string path_;
-  OpenFile file_;
+  OpenFile file_, cache_setting_;
   ExtentLabel label_;
   std::atomic<std::uint64_t> journal_bytes_{0}, extent_bytes_{0};  // of label_
   bool device_ = false, direct_ = false;
@@ -85,7 +84,7 @@ class ExtentImage {
   std::atomic<bool> discards_{false};
   std::mutex sync_mutex_;
   std::atomic<int> sync_error_{0};
-  std::atomic<bool> writes_through_{false};
+  std::atomic<bool> writes_through_{false};  // so far
 };
 
 }  // namespace sd::runtime

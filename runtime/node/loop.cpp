@@ -544,7 +544,6 @@ void Loop::Impl::update_space() {
   std::vector<std::uint8_t> dead;  // nobody may write there for hours, so nothing else would tell
   for (const auto& [number, each] : disks) {
     if (number == cache_file.disk) continue;
-    if (each->image) each->image->check_write_cache();
     if (each->image && each->image->is_device()) follow_device_size(number, *each);
     const auto space = each->space();
     if (!space || (each->directory && each->directory->was_replaced())) {

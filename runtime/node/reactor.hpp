@@ -38,7 +38,9 @@ class Reactor {
   // For any thread, after asio::post: the ring does not notice posted handlers.
   void wake();
   // False if Asio is known to have no unhandled event.
-  [[nodiscard]] bool may_have_events() const { return !asio_events_.in_flight || ring_->has_completions(); }
+  [[nodiscard]] bool may_have_events() const {
+    return asio_has_more_ || !asio_events_.in_flight || ring_->has_completions();
+  }
 
   io_uring_sqe* begin(Wait& wait);
   // Its handler never runs.

@@ -536,7 +536,7 @@ void StreamDriver::forget(const StreamPtr& stream) {
   if (const auto found = streams_.find(stream->id); found != streams_.end() && found->second == stream)
     streams_.erase(found);
   for (const auto& listener : listeners_)
-    if (listener->paused) listener->timer.cancel();  // there is a descriptor again
+    if (listener->paused && listener->timer.cancel() > 0) reactor_.wake();  // there is a descriptor again
 }
 
 void StreamDriver::end(const StreamPtr& stream, bool in_order) {

@@ -22,11 +22,11 @@ StreamSocket::StreamSocket(Reactor& reactor, int fd) : reactor_(reactor), fd_(fd
 void StreamSocket::close() {
   if (fd_ < 0) return;
   const int fd = std::exchange(fd_, -1);
-  if (descriptor_) return descriptor_.reset();
   // A request in flight would keep the connection open.
   reactor_.end(readable_);
   reactor_.end(writable_);
-  ::close(fd);
+  if (!descriptor_) ::close(fd);
+  descriptor_.reset();
 }
 
 void StreamSocket::wait_in_asio(Descriptor::wait_type type, Reactor::Handler handler) {
@@ -37,6 +37,9 @@ void StreamSocket::wait_in_asio(Descriptor::wait_type type, Reactor::Handler han
 
 void StreamSocket::wait_write(Reactor::Handler handler) {
   if (fd_ < 0) return;
+  // Most kernels end every poll of the ring at once when the peer has stopped sending.
+  if (writable_.result > 0 && (writable_.result & POLLRDHUP) != 0 && !descriptor_)
+    descriptor_.emplace(reactor_.io(), fd_);
   if (descriptor_) return wait_in_asio(Descriptor::wait_write, std::move(handler));
   writable_.handler = std::move(handler);
   ::io_uring_prep_poll_add(reactor_.begin(writable_), fd_, POLLOUT);
@@ -44,7 +47,7 @@ void StreamSocket::wait_write(Reactor::Handler handler) {
 
 void StreamSocket::wait_read(Reactor::Handler handler) {
   if (fd_ < 0) return;
-  if (descriptor_) return wait_in_asio(Descriptor::wait_read, std::move(handler));
+  if (!reactor_.ring()) return wait_in_asio(Descriptor::wait_read, std::move(handler));
   take_result();
   if (error_ == EAGAIN) error_ = 0;
   if (const std::size_t burst = std::exchange(burst_, 0); burst > 0)

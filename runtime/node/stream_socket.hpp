@@ -21,7 +21,7 @@ class StreamSocket {
 
   [[nodiscard]] int fd() const { return fd_; }
 
-  // One wait of each kind at a time. Without a ring, a handler that is already queued runs even after `close`.
+  // One wait of each kind at a time. A handler that Asio has already queued runs even after `close`.
   void wait_read(Reactor::Handler handler);
   void wait_write(Reactor::Handler handler);
   // As recv(2). EAGAIN may be out of date, in which case `wait_read` ends at once.
@@ -39,7 +39,7 @@ class StreamSocket {
 
   Reactor& reactor_;
   int fd_;
-  std::optional<Descriptor> descriptor_;  // without a ring
+  std::optional<Descriptor> descriptor_;  // without a ring, or to write to a half-closed socket
   Reactor::Wait readable_;
   Reactor::Wait writable_;
   std::unique_ptr<std::byte[]> buffer_;

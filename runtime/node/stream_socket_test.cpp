@@ -98,6 +98,19 @@ TEST_P(StreamSockets, ReportAResetAsAnError) {
   EXPECT_EQ(error, ECONNRESET);
 }
 
+TEST_P(StreamSockets, WaitForRoomInAHalfClosedSocket) {
+  std::string bytes(1U << 20, 'x');
+  while (::write(socket->fd(), bytes.data(), bytes.size()) > 0) continue;
+  ::shutdown(peer, SHUT_WR);
+  for (int early = 0; early < 2 && std::exchange(ready, false); ++early) {
+    socket->wait_write([this] { ready = true; });
+    reactor.poll();
+  }
+  EXPECT_FALSE(ready);
+  while (::read(peer, bytes.data(), bytes.size()) > 0) continue;
+  end_wait();
+}
+
 TEST_P(StreamSockets, EndTheConnectionWhenClosedDuringAWait) {
   begin_wait();
   socket.reset();
