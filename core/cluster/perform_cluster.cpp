@@ -67,6 +67,8 @@ Result perform(State& state, std::uint64_t index, const RaiseLevel& raise) {
   if (raise.level > state.possible_level()) return {Status::not_enough_nodes};
   if (raise.level == state.level) return {};
   if (state.level < ranges_level && raise.level >= ranges_level) split_history(state);
+  if (state.level < coded_blocks_level && raise.level >= coded_blocks_level)
+    for (auto& [vid, vdi] : state.vdis) vdi.whole_pieces = vdi.policy != 0;
   state.level = raise.level;
   state.level_since = index;
   return {};

@@ -68,6 +68,7 @@ Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag)
   next.owner_index = vdi.owner == 0 ? 0 : index;
   if (SD_BUG(pool_lost_at_snapshot)) next.pool = default_pool;
   next.parent = vdi.vid;
+  next.whole_pieces = false;
   next.inherited = vdi.size;
   vdi.frozen = index;
   vdi.known_as = state.identity(index);

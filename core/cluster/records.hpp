@@ -196,6 +196,8 @@ struct Vdi {
   bool read_only = false;         // a VDI in the trash, or the target of a mirror
   PoolId pool = default_pool;     // of its own objects; fixed once it has had an owner
   std::uint64_t charged = 0;      // bytes: see is_service_vdi
+  // Erasure-coded, and made below coded_blocks_level: what its objects hold in missing pieces does not count.
+  bool whole_pieces = false;
   bool takes_writes() const { return frozen == 0 && !read_only; }
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
@@ -230,6 +232,7 @@ struct Vdi {
     f.at(44)(v.returning);
     f.at(45)(v.cancelled);
     f.at(46)(v.most_moved);
+    f.at(47)(v.whole_pieces);
   }
 };
 

@@ -99,6 +99,8 @@ struct Op {
   bool loses = false;  // zero of a whole new object: its blocks are lost instead. Ends with not_found if it is not new
   std::uint16_t row_strips = 0;  // write: see IoRequest
   bool needs_pieces = false;     // write: the pieces that it touches must be present first
+  bool entry_flushed = false;    // write, zero: see volume/entry_barrier.hpp
+  bool inexact = false;          // layer: the strips could not tell which blocks they hold
   bool by_own_blocks = false;    // read: it went to the VDI's own object because of volume/own_blocks.hpp
   bool fua = false;              // write, zero: the replicas sync before they reply
   Payload payload;
@@ -197,6 +199,10 @@ struct Context {
   bool is_clean() const { return history().size() <= 1; }
   Redundancy redundancy(Oid oid) const { return oid.is_data() ? data_redundancy : other_redundancy; }
   ActingSet acting(Oid oid) const { return placement.acting(oid, redundancy(oid).size()); }
+  // Blocks in missing pieces count: volume/own_blocks.hpp.
+  bool takes_blocks() const {
+    return code ? state.level >= coded_blocks_level && !state.find(vid)->whole_pieces : state.level >= own_blocks_level;
+  }
   bool is_up(NodeId member) const { return state.is_up(member); }
   bool is_below_watermark(const Origin& origin) const {
     const auto at = watermarks.find(origin.gateway);

@@ -81,7 +81,7 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
 }
 
 bool IndexRebuild::needs_strip_maps() const {
-  return context_.code && context_.state.level < coded_blocks_level && shared_pieces() != 0;
+  return context_.code && !context_.takes_blocks() && shared_pieces() != 0;
 }
 
 // A block of any strip shows that its stripe was written. One stripe that spans two pieces proves neither.

@@ -314,15 +314,7 @@ void CopyUps::on_stored(std::uint32_t index, Status status) {
   go_on(index, *copy);
 }
 
-bool CopyUps::flushes_entry(std::uint32_t index) {
-  Copy* copy = find(index, Stage::entering);
-  if (!copy || !copy->covers_own || std::exchange(copy->entry_flush_begun, true)) return false;
-  host_.flush(index);
-  return true;
-}
-
 void CopyUps::on_flushed(std::uint32_t index, bool ok) {
-  if (find(index, Stage::entering)) return host_.entry_flushed(index, ok ? Status::ok : Status::io_error);
   Copy* copy = find(index, Stage::flushing);
   if (!copy) return;
   if (!ok)
@@ -338,12 +330,10 @@ void CopyUps::enter(std::uint32_t index, Copy& copy) {
     SD_SOMETIMES(!copy.fresh, piece_copied_later);
     copy.gaps.unreadable &= ~copy.trimmed;
     copy.gaps.pieces = pieces_of(copy.gaps.unreadable) & copy.wanted;
-    copy.covers_own = (copy.own & blocks_of(copy.wanted | copy.zeros)).any() && !SD_BUG(zero_before_entry);
     copy.made.missing &= ~(copy.wanted | copy.zeros) | copy.gaps.pieces;
     if (copy.made.missing == 0 || SD_BUG(copy_partly)) copy.made = {context_.vid};
   }
   copy.stage = Stage::entering;
-  copy.entry_flush_begun = false;
   host_.enter(index, copy.made);
 }
 
@@ -351,6 +341,7 @@ void CopyUps::on_entered(std::uint32_t index, bool ok) {
   Copy* copy = find(index, Stage::entering);
   if (!copy) return;
   look_ = true;
+  if (!copy->fresh && (copy->wanted | copy->zeros) != 0) ++completions_;
   if (ok) {
     if (is_deep(context_, copy->made) && copy->made.missing != 0 && deep_.size() < max_deep) deep_.push_back(index);
     copies_.erase(index);

@@ -41,11 +41,10 @@ class CopyUps {
   // Does what is asked for, and says when it is done, perhaps at once.
   class Host {
    public:
-    virtual void clear(std::uint32_t index) = 0;                         // -> on_cleared
-    virtual void look(std::uint32_t index) = 0;                          // -> on_looked
-    virtual void flush(std::uint32_t index) = 0;                         // -> on_flushed
-    virtual void enter(std::uint32_t index, const Known& object) = 0;    // -> on_entered
-    virtual void entry_flushed(std::uint32_t index, Status status) = 0;  // see flushes_entry
+    virtual void clear(std::uint32_t index) = 0;                       // -> on_cleared
+    virtual void look(std::uint32_t index) = 0;                        // -> on_looked
+    virtual void flush(std::uint32_t index) = 0;                       // -> on_flushed
+    virtual void enter(std::uint32_t index, const Known& object) = 0;  // -> on_entered
     // What waited for the object fails.
     virtual void fail(std::uint32_t index, Status status) = 0;
 
@@ -78,10 +77,9 @@ class CopyUps {
   void on_read(std::uint32_t index, std::uint32_t offset, Status status, const Payload& payload);
   void on_stored(std::uint32_t index, Status status);
   void on_flushed(std::uint32_t index, bool ok);
-  // The entry was written. True if it must be flushed before it counts: own blocks may become holes afterwards, and
-  // without the entry those would show the ancestor's data.
-  bool flushes_entry(std::uint32_t index);
   void on_entered(std::uint32_t index, bool ok);
+  // Counts the writes of entries that make pieces present, when they end.
+  std::uint64_t completions() const { return completions_; }
   void on_generation();
   // An entry is to be written again, sooner or later; now, this one.
   bool any_uncertain() const;
@@ -126,16 +124,14 @@ class CopyUps {
     bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
     bool lost = false;            // renews, but the entry is a lost one
     bool for_trim = false;
-    Vid from = 0;             // who has what is missing
-    Known made;               // what the object will be
-    Pieces wanted = 0;        // to be copied
-    Pieces zeros = 0;         // to be all zeros, unless they are wanted
-    Blocks singles;           // to be copied, although their pieces stay missing
-    Blocks left;              // to be copied, not begun yet
-    OwnBlocks::Blocks own;    // of the object: these are not copied over
-    Blocks unsure;            // of those
-    bool covers_own = false;  // a piece with own blocks becomes present
-    bool entry_flush_begun = false;
+    Vid from = 0;                                // who has what is missing
+    Known made;                                  // what the object will be
+    Pieces wanted = 0;                           // to be copied
+    Pieces zeros = 0;                            // to be all zeros, unless they are wanted
+    Blocks singles;                              // to be copied, although their pieces stay missing
+    Blocks left;                                 // to be copied, not begun yet
+    OwnBlocks::Blocks own;                       // of the object: these are not copied over
+    Blocks unsure;                               // of those
     std::uint64_t generation = 0;                // in which it is made
     Time enter_at = 0;                           // uncertain: when the entry is to be written again
     std::uint32_t parts = 0;                     // reads and writes under way, and whoever begins some
@@ -165,6 +161,7 @@ class CopyUps {
   std::map<std::uint32_t, Copy> copies_;  // by data object
   bool look_ = false;                     // something may have to be started
   Time careful_until_ = 0;                // large copies go piece by piece
+  std::uint64_t completions_ = 0;
   std::vector<std::uint32_t> deep_;
 };
 

@@ -274,7 +274,6 @@ bool Index::can_go_around(Op& op, const CopyUps::Gaps& gaps) const {
 
 void Index::on_entry_written(std::uint32_t index, Status status) {
   const bool ok = status == Status::ok;
-  if (ok && copies_.flushes_entry(index)) return;
   const ObjectMap::Object* copied = copies_.entering(index);
   const ObjectMap::Object written = copied ? *copied : ObjectMap::Object{context_.vid};
   const CopyUps::Gaps gaps = copied ? copies_.gaps(index) : CopyUps::Gaps{};

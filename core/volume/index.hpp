@@ -56,7 +56,7 @@ class Index final : private CopyUps::Host {
   Vid source(std::uint32_t index) const;
   // Blocks that the disk has written are its own, also in pieces that are shared (own_blocks.hpp).
   // Owners of earlier releases do not ask.
-  bool takes_blocks() const { return context_.state.level >= (context_.code ? coded_blocks_level : own_blocks_level); }
+  bool takes_blocks() const { return context_.takes_blocks(); }
   // The write may go to the disk's own object, though that lacks some of these pieces. If it has partial
   // blocks there, it must be widened first (partial_writes.hpp).
   bool may_write(const replication::Op& op) const;
@@ -135,7 +135,6 @@ class Index final : private CopyUps::Host {
   void look(std::uint32_t index) override;
   void flush(std::uint32_t index) override { waiters_.flush_copy(index); }
   void enter(std::uint32_t index, const ObjectMap::Object& object) override;
-  void entry_flushed(std::uint32_t index, Status status) override { on_entry_written(index, status); }
   void fail(std::uint32_t index, Status status) override;
 
   replication::Context& context_;

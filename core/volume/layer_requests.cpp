@@ -97,7 +97,10 @@ bool LayerRequests::admit(std::uint64_t id) {
   return true;
 }
 
+// Ancestors free what a durable reply covers. For other readers, too many blocks do no harm.
 void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
+  const Op& op = *context_.ops.find(id);
+  const bool durable = requests_.find(op.cause.io)->fua;
   Layer layer;
   layer.own = index_.has_own(index);
   layer.next = ancestors_.target(index_.source(index));
@@ -107,10 +110,12 @@ void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
     layer.present = ~Pieces{0};
   } else if (known.lost) {
     layer = {true, ~Pieces{0}, ~Blocks{}, 0};
+  } else if (layer.own && op.inexact) {
+    layer.held = reads_.bound_of_own_blocks(index, !durable);
   } else if (layer.own && index_.takes_blocks()) {
-    // Ancestors free what a durable reply covers. For other readers, too many blocks do no harm.
-    const bool durable = requests_.find(context_.ops.find(id)->cause.io)->fua;
-    const Blocks* held = reads_.own_blocks_or_wait(index, id, blocks_of(durable ? ~layer.present : 0));
+    // A deleted snapshot could not hand an unsure block of zeros to its child.
+    const bool exact = durable || context_.state.hidden().contains(context_.vid);
+    const Blocks* held = reads_.own_blocks_or_wait(index, id, blocks_of(exact ? ~layer.present : 0));
     if (!held) return;
     layer.held = *held;
   } else {

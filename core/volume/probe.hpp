@@ -10,13 +10,13 @@ struct Probed {
   Blocks zeros;
 };
 
-// Reads the unsure blocks of the first piece that has any, in the data object `cause.entry`.
+// Reads the first run of unsure blocks, within one piece of the data object `cause.entry`.
 inline void start_probe(replication::Context& context, replication::ObjectLog& objects,
                         const replication::Op::Cause& cause, const Blocks& unsure) {
   std::uint32_t first = 0;
   while (!unsure.test(first)) ++first;
-  std::uint32_t end = (first / blocks_per_piece + 1) * blocks_per_piece;
-  while (!unsure.test(end - 1)) --end;
+  std::uint32_t end = first + 1;
+  while (end % blocks_per_piece != 0 && unsure.test(end)) ++end;
   replication::Op op;
   op.kind = replication::Op::Kind::read;
   op.cause = cause;

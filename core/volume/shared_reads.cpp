@@ -10,6 +10,7 @@ using replication::Op;
 
 namespace {
 constexpr std::uint32_t shortcut_depth = 2;  // a search is worth its requests from this ObjectMap::Object::depth on
+constexpr std::size_t max_damaged_spans = 4096;
 }  // namespace
 
 // Each run of blocks with the same holder is read by itself.
@@ -86,8 +87,21 @@ void SharedReads::on_probed(const Op::Cause& cause, Status status, const Probed&
     own_blocks_.on_probed(cause.entry, cause.part, probed.read, probed.zeros);
     return waiters_.admit(cause.io);
   }
-  const bool reads = context_.ops.find(cause.io)->kind == Op::Kind::read;
-  context_.finish(cause.io, status == Status::damaged && !reads ? Status::io_error : status);
+  on_unknown(cause.io, status);
+}
+
+// The own blocks of the operation could not be found out. A layer of strips can do without them.
+void SharedReads::on_unknown(std::uint64_t id, Status status) {
+  Op& op = *context_.ops.find(id);
+  op.inexact =
+      op.kind == Op::Kind::layer && context_.code && (status == Status::damaged || !requests_.find(op.cause.io)->fua);
+  op.inexact ? waiters_.admit(id) : context_.finish(id, status);
+}
+
+Blocks SharedReads::bound_of_own_blocks(std::uint32_t index, bool upper) const {
+  const Blocks* known = own_blocks_.find(index);
+  if (!known) return upper ? ~Blocks{} : Blocks{};
+  return upper ? *known : *known & ~own_blocks_.unsure(index);
 }
 
 void SharedReads::on_layer(std::uint32_t index, Status status, const Payload& layer) {
@@ -119,7 +133,7 @@ void SharedReads::read_runs(std::uint64_t id, std::uint32_t index, std::span<con
   io.parts.resize(runs.size());
   io.parts_left = static_cast<std::uint32_t>(runs.size());
   const std::uint64_t parts = requests_.insert(std::move(io));
-  const Run span = span_of(index, runs);
+  const Run span = damaged_spans_.contains(index) ? Run{} : span_of(index, runs);
   const std::uint64_t merged = span.holder ? spans_.insert({}) : 0;
   if (span.holder)
     ancestors_.read({Ancestors::Question::Why::span, merged, index_.source(index), span.offset}, *span.holder, index,
@@ -138,9 +152,13 @@ void SharedReads::read_runs(std::uint64_t id, std::uint32_t index, std::span<con
   }
 }
 
-// An error may concern only a block between the runs, so they are then read one by one.
+// An error may concern only a block between the runs, so they are read one by one from then on.
 void SharedReads::on_span(const Ancestors::Question& question, Status status, const Payload& payload) {
   const std::vector<std::uint64_t> reads = *spans_.take(question.about);
+  if (status == Status::damaged || status == Status::io_error) {
+    if (damaged_spans_.size() == max_damaged_spans) damaged_spans_.clear();
+    damaged_spans_.insert(context_.ops.find(reads.front())->cause.entry);
+  }
   for (const std::uint64_t id : reads) {
     const Op& op = *context_.ops.find(id);
     if (status == Status::ok)
@@ -170,7 +188,7 @@ void SharedReads::on_own_blocks(std::uint32_t index, Status status, const Payloa
     if (status == Status::ok)
       waiters_.admit(id);
     else
-      context_.finish(id, status);
+      on_unknown(id, status);
   }
 }
 

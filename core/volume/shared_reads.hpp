@@ -1,6 +1,8 @@
 // Reads of data objects of which an ancestor has all or some (docs/design/snapshots.md): the disk's own object is asked
 // for what the disk has written, and the ancestor for the rest.
 #pragma once
+#include <set>
+
 #include "core/replication/object_log.hpp"
 #include "core/volume/ancestors.hpp"
 #include "core/volume/index.hpp"
@@ -36,6 +38,7 @@ class SharedReads {
   // The allocated blocks of the VDI's own object. Null if they are unknown: the operation is admitted again later.
   // Outside of `exact` they may include unsure blocks.
   const Blocks* own_blocks_or_wait(std::uint32_t index, std::uint64_t id, const Blocks& exact);
+  Blocks bound_of_own_blocks(std::uint32_t index, bool upper) const;  // from what is known now
   void on_probed(const replication::Op::Cause& cause, Status status, const Probed& probed);
   // A read of the VDI's own object has succeeded. True if it starts again, because the blocks may be holes by now.
   bool repeats(std::uint64_t id);
@@ -56,6 +59,7 @@ class SharedReads {
   void read_ancestor(std::uint64_t id, const replication::Op& op, Vid holder);
   bool is_still_shared(const replication::Op& op) const;
   void add_own_map(std::uint64_t id, replication::Op& op, const Payload& theirs);
+  void on_unknown(std::uint64_t id, Status status);
   Run span_of(std::uint32_t index, std::span<const Run> runs) const;
   void read_runs(std::uint64_t id, std::uint32_t index, std::span<const Run> runs);
 
@@ -68,6 +72,7 @@ class SharedReads {
   OwnBlocks own_blocks_;
   Shortcuts shortcuts_;
   SlotTable<std::vector<std::uint64_t>> spans_;  // the reads that each one serves
+  std::set<std::uint32_t> damaged_spans_;        // data objects
 };
 
 }  // namespace sd::volume_detail

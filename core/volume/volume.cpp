@@ -35,6 +35,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
       power_(context_, flushes_),
       shared_reads_(context_, objects_, ancestors_, index_, requests_, *this),
       partial_writes_(context_, objects_, index_, *this),
+      entry_barrier_(context_, index_, requests_, *this),
       layers_(context_, objects_, ancestors_, index_, requests_, shared_reads_),
       recovery_(context_, objects_, index_, requests_, *this),
       removals_(context_, objects_, index_, *this),
@@ -294,6 +295,7 @@ void Volume::admit(std::uint64_t id) {
     return;
   }
   if (index_.has_own(index) && (shared == 0 || (op.kind == Op::Kind::write && index_.may_write(op)))) {
+    if (ancestors_.any() && entry_barrier_.holds_back(id, op)) return;
     if (shared == 0 || !partial_writes_.begin(id, op)) objects_.enqueue(objects_.get(oid), id);
     return;
   }
@@ -305,6 +307,7 @@ void Volume::admit(std::uint64_t id) {
   }
   // Named by the index first, on all members, and written then: whoever takes over finds whatever may have been seen.
   if (op.kind == Op::Kind::write || op.kind == Op::Kind::fill || (op.kind == Op::Kind::zero && (shared != 0 || lost))) {
+    op.entry_flushed = false;
     index_.write_entry(index, id);
     return;
   }
@@ -522,7 +525,8 @@ void Volume::finish_io(std::uint64_t id) {
     cached_.end(id, done_->back(), keep);
     return;
   }
-  const bool ok = io.status == Status::ok;
+  const Status status = io.status;
+  const bool ok = status == Status::ok;
   if (io.whole != 0) {
     const std::uint64_t whole = io.whole;
     IoDone read = requests_.take_answer(id);
@@ -533,6 +537,7 @@ void Volume::finish_io(std::uint64_t id) {
   if (io.kind == IoRequest::Kind::fill) filling_ = false;
   const std::vector<std::uint32_t> copies = std::move(requests_.find(id)->copies);
   requests_.erase(id);
+  entry_barrier_.on_request_ended(id, status);
   if (copies.empty()) return;
   for (const std::uint32_t index : copies) index_.copies().on_flushed(index, ok);
   flush_copies();

@@ -23,6 +23,7 @@
 #include "core/replication/object_log.hpp"
 #include "core/volume/cached_reads.hpp"
 #include "core/volume/disk_check.hpp"
+#include "core/volume/entry_barrier.hpp"
 #include "core/volume/flush_checks.hpp"
 #include "core/volume/flushes.hpp"
 #include "core/volume/index.hpp"
@@ -195,6 +196,7 @@ class Volume final : private replication::OpOwner,
   volume_detail::PowerWatch power_;
   volume_detail::SharedReads shared_reads_;
   volume_detail::PartialWrites partial_writes_;
+  volume_detail::EntryBarrier entry_barrier_;
   volume_detail::LayerRequests layers_;
   volume_detail::DiskRecovery recovery_;
   volume_detail::Removals removals_;

@@ -99,6 +99,7 @@ std::string peering_drops_a_write() {
     s.cut_power({0, 1});
     s.world().all_lost_power();
     s.start({0});
+    s.run(seconds(5));
     s.read(3, 0, 8);
     if (std::string said = s.settle(); !said.empty()) return said;
   }
@@ -106,6 +107,30 @@ std::string peering_drops_a_write() {
 }
 
 TEST(OwnBlocks, AreForgottenWithADroppedWrite) { EXPECT_EQ(peering_drops_a_write(), ""); }
+
+// At level 4 a power loss can leave a write in a piece that stays missing. It must not appear later.
+TEST(OwnBlocks, OfAnEarlierLevelDoNotCount) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    Scenario s({.nodes = 3, .copies = 2, .data_strips = 2, .vdis = 2, .release = 4, .seed = seed});
+    share_two_pieces(s);
+    ASSERT_EQ(s.write(0, 8, 8), Answer::ok);
+    for (const std::uint32_t node : {0U, 1U, 2U}) {
+      s.stop({node});
+      s.machine(node).install({});
+      s.start({node});
+      ASSERT_TRUE(s.until([&] { return s.redundant(); }));
+    }
+    ASSERT_EQ(s.order(client::UpgradeFinalize{}, 0), "");
+    const auto copies_pieces = [&] { return s.state(0).find(std::string_view("vol0"))->whole_pieces; };
+    EXPECT_TRUE(copies_pieces());
+    ASSERT_EQ(s.write(0, piece + 8, 8), Answer::ok);
+    EXPECT_TRUE(s.came_by(Probe::piece_copied_later));
+    ASSERT_EQ(s.snapshot_disk(0, "later", 1, 0), "");
+    EXPECT_FALSE(copies_pieces());
+    ASSERT_EQ(s.write(0, 9, 8), Answer::ok);
+    EXPECT_EQ(s.settle(), "");
+  }
+}
 
 TEST(OwnBlocks, ZerosHideTheSnapshotWithErasureCoding) { EXPECT_EQ(zeros_over_shared_blocks(), ""); }
 
