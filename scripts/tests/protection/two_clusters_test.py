@@ -159,8 +159,9 @@ def test_a_mirror_with_the_previous_release_works_in_both_directions(cluster, mo
         write(source, "v", 5 << 20, os.urandom(4096))
         source.dog("mirror", "demote", "m")
         target.dog("mirror", "promote", "m")
-        target.dog("mirror", "sync", "m")  # its first transfer replaces the VDI, which would end a read
-        assert read(target, "v") == read(source, "v") is not None
+        target.dog("mirror", "sync", "m")
+        # The promotion asks for a transfer too. It may come last, and replaces the VDI, which ends a read.
+        assert read(target, "v") == (read(source, "v") or read(source, "v")) is not None
 
 
 @needs_previous_release
