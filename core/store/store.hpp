@@ -180,8 +180,8 @@ struct StoreDone {
   // all zeros
   std::vector<std::uint64_t> contents;
   RecentWrites recent;  // query, chunks_since: of what is settled
-  // query, map: what is not settled, oldest first, at most max_pending. A member can be at version V of an object if V is
-  // settled or among these.
+  // query, map: what is not settled, oldest first, at most max_pending. A member can be at version V of an object if V
+  // is settled or among these.
   std::vector<PendingVersion> pending;
   // prepare, busy: some objects that take the room, others each time, with the oldest version that is pending
   std::vector<std::pair<Oid, Version>> in_the_way;
