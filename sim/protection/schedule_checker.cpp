@@ -72,6 +72,7 @@ void ScheduleChecker::on_report(const Transition& change, const cluster::FinishB
   Record& record = records_.at(finish.schedule.text);
   Run& run = *std::ranges::find(record.runs, finish.run, &Run::index);
   run.saved = finish.error.empty();
+  if (run.saved) run.may_go = false;  // its VDI may have been in the trash for a while
   const bool next_is_due = record.period_of(change.wall_s) != record.period ||
                            context_.now >= record.last_at + seconds(record.settings.every_s);
   if (finish.unreadable && next_is_due && !record.settings.policy.paused) run.may_go = true;
