@@ -18,6 +18,7 @@ class StreamSockets : public ::testing::TestWithParam<bool> {
   void SetUp() override {
     if (GetParam()) {
       const auto ring = Uring::create();
+      // Old kernels and some sandboxes have no ring. Nodes then use Asio, which the other parameter tests.
       if (!ring || !(*ring)->takes_sockets()) GTEST_SKIP() << "no io_uring for sockets";
       ASSERT_TRUE(reactor.ring());
     }
@@ -141,7 +142,7 @@ INSTANTIATE_TEST_SUITE_P(Rings, StreamSockets, ::testing::Bool());
 
 TEST(SendBatch, NeverWaitsForAFullSocket) {
   const auto ring = Uring::create();
-  if (!ring) GTEST_SKIP() << ring.error();
+  if (!ring) GTEST_SKIP() << ring.error();  // nodes batch no sends then
   std::array<int, 2> ends{};
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
   const std::vector<std::byte> bytes(32U << 20);
