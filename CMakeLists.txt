@@ -236,7 +236,7 @@ sd_folder(core_swift core/services/swift core_http nlohmann_json::nlohmann_json)
 sd_folder(core_backup core/backup core_api core_base)
 sd_folder(core_mirror core/mirror core_api core_base core_cluster core_compat core_volume)
 sd_folder(core_front core/front core_access core_admin core_api core_base core_cluster core_nbd core_qos core_vhost core_volume)
-sd_folder(core_node core/node core_access core_admin core_api core_background core_base core_cluster core_control core_drives core_file_io core_front core_gateway core_health core_member core_ownership core_peer core_qos core_raft core_recovery core_replication core_ring core_space core_store core_vhost core_volume)
+sd_folder(core_node core/node core_access core_admin core_api core_background core_base core_cluster core_control core_drives core_file_io core_front core_gateway core_health core_member core_ownership core_peer core_qos core_raft core_recovery core_replication core_ring core_space core_store core_vdi_jobs core_vhost core_volume)
 sd_folder(core_monitor core/services/monitor core_api core_base core_health core_node core_space nlohmann_json::nlohmann_json)
 
 sd_folder(sim_protection sim/protection core_api core_backup core_cluster core_compat core_health core_mirror core_nbd sim)

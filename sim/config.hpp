@@ -165,7 +165,8 @@ struct Config {
   bool trims = false;                  // guests often empty whole objects, and owners remove those almost at once
   bool keys = false;                   // nodes prove to each other who they are
   std::uint32_t disks = 1;             // of each node that stores anything
-  std::uint32_t loops = 1;             // of each node
+  std::uint32_t loops = 1;             // of each node: NodeOptions::store_loops + 1
+  std::uint32_t shards = 1;            // of most nodes; every fourth has one less
   bool cache_file = false;             // every node has a cache, in a file; else some have one in memory
   bool baselines = false;              // small stores keep version tables, and small VDIs baselines, as large ones do
   bool extents = false;                // drives may have extent stores

@@ -71,6 +71,7 @@ enum class Site : std::uint8_t {
   long_run,
   ranges,
   cancels,
+  shards,
   count
 };
 

@@ -239,7 +239,7 @@ bool apply_override(Config& config, std::string_view word) {
     config.send_ahead = Config{}.send_ahead;
     config.replay_window_bytes = Config{}.replay_window_bytes;
     config.limits = {};
-    config.loops = 1;
+    config.loops = config.shards = 1;
     config.min_copies = 0;
     if (!parse_names(value, fault_names, config.faults)) return false;
     if (config.faults & bit(FaultClass::evil)) {
@@ -319,6 +319,8 @@ bool apply_override(Config& config, std::string_view word) {
     config.upgrade_from = static_cast<Level>(n);
   } else if (key == "loops" && n >= 1 && n <= 256) {
     config.loops = n;
+  } else if (key == "shards" && n >= 1 && n <= max_shards) {
+    config.shards = n;
   } else if (key == "min_copies" && n <= limits::max_copies) {
     config.min_copies = n;
   } else if (key == "persists" && n == 1) {
@@ -389,6 +391,7 @@ std::string shape_text(const Config& config) {
   if (config.min_copies > 0) add(text, "min_copies", config.min_copies);
   if (config.pools) add(text, "pool_nodes", config.pool_nodes);
   if (config.loops > 1) add(text, "loops", config.loops);
+  if (config.shards > 1) add(text, "shards", config.shards);
   if (config.data_strips > 1) add(text, "data_strips", config.data_strips);
   return text;
 }

@@ -106,7 +106,8 @@ NodeOptions options_of(const Config& config, MachineId id) {
   // As in `sheep`, the search for damage must reach past the largest batch.
   if ((config.faults & bit(FaultClass::journal_rot)) != 0)
     options.replay_window_bytes = std::max(options.replay_window_bytes, options.journal_bytes / 32);
-  options.loops = static_cast<std::uint16_t>(config.loops);
+  options.store_loops = static_cast<std::uint8_t>(std::min(config.loops - 1, 128u));
+  options.shards = static_cast<ShardIndex>(config.shards - (config.shards > 1 && id % 4 == 2));
   if (id % 3 == 2 || config.cache_file) options.cache_bytes = 256u << 10;
   options.cache_in_file = config.cache_file;
   // A baseline believes a disk that says it has synced; only a use or a check of the object shows a lie.

@@ -125,6 +125,7 @@ class World {
   bool collected();
   bool has_rested() const;
   std::uint32_t gateways() const { return config.nodes - config.witnesses; }  // nodes that serve guests: the first ones
+  bool in_chaos() const { return phase_ == Phase::chaos; }
   bool healed() const { return phase_ >= Phase::settle; }
 
   Decisions& decisions;

@@ -127,7 +127,7 @@ void define(sd::options::CommandLine& app, Arguments& a) {
              "Enable the read cache and keep it in a file in this directory instead of in memory")
       .may_be_empty(Empty::anywhere);
   app.option("--loops", a.loops,
-             "Number of event loops: one serves the network, the others share the drives (default: 1 with one drive, "
+             "Number of event loops: threads that share the VDIs and the drives (default: 1 with one drive, "
              "otherwise drives + 1, at most one per CPU)")
       .range(1, 256);
   app.option("--disk-timeout", a.disk_timeout_s,
@@ -311,7 +311,7 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->node.default_copies = static_cast<std::uint8_t>(a.copies);
   o->node.journal_bytes = a.journal_mb << 20;
   sd::daemon::share_memory(*o, a.memory_mb << 20);
-  o->node.loops = loops_of(a);
+  o->loops = loops_of(a);
   o->cache_directory = a.cache_directory;
   o->node.cache_in_file = !a.cache_directory.empty();
   if (a.cache || o->node.cache_in_file) o->node.cache_bytes = a.cache_mb << 20;

@@ -377,7 +377,8 @@ int main(int argc, char** argv) {
   app.option(
       "overrides", options.overrides,
       "key=value: nodes, gateways, copies, zones, vdis, guests, ops, depth, regions, chaos_ms, gap_ms, length_ms, "
-      "final_power, check_every, data_strips, disks, loops, disk_loss, cache_file, baselines, snapshots, datagrams, "
+      "final_power, check_every, data_strips, disks, loops, shards, disk_loss, cache_file, baselines, snapshots, "
+      "datagrams, "
       "extents, upgrade, upgrade_from, pools; faults=a,b or none; mix=a,b");
   if (const auto code = app.parse(argc, argv, 1)) return *code;
   if (options.protection && (!options.overrides.empty() || pairs || do_shrink || keep || !soak_time.empty() ||

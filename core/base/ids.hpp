@@ -13,6 +13,9 @@ using NodeId = std::uint64_t;
 // How logs and `dog` show it, and other random ids: sixteen hexadecimal digits; "-" for 0.
 std::string id_text(std::uint64_t id);
 
+using ShardIndex = std::uint8_t;              // within a node; shard 0 also runs the control plane
+inline constexpr ShardIndex max_shards = 32;  // that serve VDIs
+
 // A connection of one node, numbered by that node; 0 is none.
 using StreamId = std::uint32_t;
 

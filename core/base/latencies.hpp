@@ -21,6 +21,11 @@ struct Latencies {
     ++counts[std::min(bits, bounded)];
     sum_us += us;
   }
+  Latencies& operator+=(const Latencies& other) {
+    for (std::size_t i = 0; i < counts.size(); ++i) counts[i] += other.counts[i];
+    sum_us += other.sum_us;
+    return *this;
+  }
 };
 
 }  // namespace sd

@@ -153,6 +153,10 @@
   X(deny_lost_disk, "a node that lost a disk says that it never had what was there")                                  \
   X(lost_disk_covers, "a node that lost a disk speaks for epochs in which it alone took writes")                      \
   X(stale_store_view, "a node goes by what a store loop has reported, though it has asked for a change since")        \
+  X(shard_outlives_lease, "a shard serves until shard 0 tells it that the lease has ended")                           \
+  X(unlock_for_other_shard, "a shard releases the locks of another shard's clients")                                  \
+  X(barrier_skips_shards, "after a group cut, a shard does not wait for the other shards of its node")                \
+  X(direct_write_during_move, "a drive's shard writes to an object that shard 0 is moving or copying")                \
   X(cache_outlives_owner, "an owner's cache keeps what it held when somebody else had the disk in between")           \
   X(sweep_skips_changed, "a sweep takes an object for whole that was written since the last one")                     \
   X(write_frozen, "a write that comes late is carried out on the snapshot instead of the disk")                       \

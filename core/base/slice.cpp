@@ -45,6 +45,17 @@ struct BufferPool::Impl {
   std::array<std::size_t, 40> kept_of_class{};
   std::size_t outstanding = 0;
   std::size_t outstanding_bytes = 0;
+  std::shared_ptr<std::atomic<std::size_t>> shared;  // the sum of `announced` over the pools that share the limit
+  std::size_t announced = 0;
+
+  // The outstanding bytes of those pools.
+  std::size_t taken() {
+    constexpr std::size_t step = 1u << 20;
+    if (!shared) return outstanding_bytes;
+    if (outstanding_bytes >= announced + step || outstanding_bytes + step <= announced)
+      shared->fetch_add(outstanding_bytes - std::exchange(announced, outstanding_bytes), std::memory_order_relaxed);
+    return shared->load(std::memory_order_relaxed) - announced + outstanding_bytes;
+  }
 
   std::size_t read(const std::size_t& count) {
     lock.lock();
@@ -78,7 +89,7 @@ struct BufferPool::Impl {
   // Unused blocks that are one too many beside what is handed out, as a list.
   detail::Block* shrink() {
     detail::Block* dropped = nullptr;
-    while (kept_bytes > 0 && outstanding_bytes + kept_bytes > limit) {
+    while (taken() + kept_bytes > limit && kept_bytes > 0) {
       detail::Block* block =
           pop(static_cast<std::size_t>(std::ranges::max_element(kept_of_class) - kept_of_class.begin()));
       block->next_free = dropped;
@@ -116,8 +127,8 @@ void release(Block* block) {
   --impl.outstanding;
   impl.outstanding_bytes -= block->capacity;
   detail::Block* dropped = impl.make_room(*block);
-  const bool keep = impl.kept_bytes + block->capacity <= impl.keep_bytes &&
-                    impl.outstanding_bytes + impl.kept_bytes + block->capacity <= impl.limit;
+  const bool keep = impl.taken() + impl.kept_bytes + block->capacity <= impl.limit &&
+                    impl.kept_bytes + block->capacity <= impl.keep_bytes;
   if (keep) {
     block->next_free = impl.free[block->size_class];
     impl.free[block->size_class] = block;
@@ -141,6 +152,11 @@ BufferPool::BufferPool(std::size_t keep_bytes, std::size_t limit, BlockSource* s
 BufferPool::~BufferPool() {
   SD_ASSERT(impl_->outstanding == 0, "every buffer is returned before its pool ends");
   for (auto* block : impl_->free) impl_->destroy_all(block);
+}
+
+void BufferPool::share_limit_with(BufferPool& first) {
+  if (!first.impl_->shared) first.impl_->shared = std::make_shared<std::atomic<std::size_t>>(0);
+  impl_->shared = first.impl_->shared;
 }
 
 Slice BufferPool::allocate(std::size_t size) {
@@ -191,6 +207,12 @@ bool BufferPool::has_room(std::size_t size) const {
 }
 
 std::size_t BufferPool::outstanding() const { return impl_->read(impl_->outstanding); }
-std::size_t BufferPool::outstanding_bytes() const { return impl_->read(impl_->outstanding_bytes); }
+
+std::size_t BufferPool::outstanding_bytes() const {
+  impl_->lock.lock();
+  const std::size_t bytes = impl_->taken();
+  impl_->lock.unlock();
+  return bytes;
+}
 
 }  // namespace sd

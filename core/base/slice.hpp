@@ -103,6 +103,10 @@ class BufferPool {
   BufferPool(const BufferPool&) = delete;
   BufferPool& operator=(const BufferPool&) = delete;
 
+  // From now on the blocks of each count towards the limit of both, and of all others that share with `first`. Each
+  // learns of the others in steps of 1 MB, so their threads rarely touch the same memory. Call it before they start.
+  void share_limit_with(BufferPool& first);
+
   // Uninitialised bytes, starting on a 4 KB boundary (64 bytes for sizes below 4 KB). size 0 gives an empty slice.
   Slice allocate(std::size_t size);
   Slice copy_of(std::span<const std::byte> bytes);
@@ -115,7 +119,7 @@ class BufferPool {
 
   // Blocks handed out and not yet returned; 0 once everything is cleaned up (the leak check of the tests).
   std::size_t outstanding() const;
-  std::size_t outstanding_bytes() const;
+  std::size_t outstanding_bytes() const;  // including those of the pools that share the limit
 
  private:
   friend void detail::release(detail::Block*);

@@ -63,6 +63,7 @@ class StreamTable {
     handlers_.emplace(next_, &handler);
     return next_++;
   }
+  void adopt(StreamId stream, StreamHandler& handler) { handlers_.emplace(stream, &handler); }  // numbered elsewhere
   void erase(StreamId stream) { handlers_.erase(stream); }
   StreamHandler* find(StreamId stream) const {
     const auto at = handlers_.find(stream);

@@ -71,6 +71,7 @@ Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag)
   next.whole_pieces = false;
   next.inherited = vdi.size;
   vdi.frozen = index;
+  if (state.level >= shards_level) vdi.frozen_from = vdi.known_as;
   vdi.known_as = state.identity(index);
   if (!SD_BUG(time_not_stamped)) vdi.created_s = state.clock.wall_s;
   vdi.is_protected = vdi.read_only = false;

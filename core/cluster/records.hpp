@@ -198,6 +198,7 @@ struct Vdi {
   std::uint64_t charged = 0;      // bytes: see is_service_vdi
   // Erasure-coded, and made below coded_blocks_level: what its objects hold in missing pieces does not count.
   bool whole_pieces = false;
+  std::uint64_t frozen_from = 0;  // `known_as` before it was frozen; from shards_level on
   bool takes_writes() const { return frozen == 0 && !read_only; }
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
@@ -233,6 +234,7 @@ struct Vdi {
     f.at(45)(v.cancelled);
     f.at(46)(v.most_moved);
     f.at(47)(v.whole_pieces);
+    f.at(48)(v.frozen_from);
   }
 };
 

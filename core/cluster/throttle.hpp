@@ -21,13 +21,13 @@ namespace sd {
 class Throttle {
  public:
   // A request of a client passed through this node.
-  void on_foreground(Time now) {
+  void on_foreground(Time now, std::uint64_t requests = 1) {
     roll(now);
-    ++count_;
+    count_ += requests;
   }
-  void on_served(Time taken) {
+  void on_served(Time taken, std::uint64_t requests = 1) {
     taken_ += taken;
-    ++served_;
+    served_ += requests;
   }
   std::uint64_t busy_rate(const cluster::RecoveryRates& rates) const {
     if (!adaptive_ || !rates.adapts()) return rates.busy;

@@ -29,6 +29,7 @@ struct Options {
   std::size_t snapshot_threshold = 0, snapshot_entries = SIZE_MAX;
   Levels levels;
   LabelOptions labels;
+  bool publishes = false;  // Effects::applied is wanted
 };
 
 enum class Stage : std::uint8_t {
@@ -45,6 +46,9 @@ struct Effects {
   bool hurry = false;           // tick as soon as possible
   bool removed = false;         // this node was a member and was removed; it may have joined again since
   bool introduce_anew = false;  // no connection goes on as one of the log that was
+  // How the state has changed, for its copies: by these entries of the log, or else as a whole.
+  std::vector<std::pair<std::uint64_t, std::optional<cluster::Command>>> applied;
+  bool replaced = false;
 };
 
 struct Context {

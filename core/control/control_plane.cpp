@@ -95,6 +95,7 @@ bool ControlPlane::settle(Time now) {
       const bool was_member = context_.is_member(),
                  lapsed = state->epoch() != context_.state.epoch() && !may_serve(now);
       context_.state = std::move(*state);
+      context_.fx.replaced = true;
       if (was_member && (lapsed || !context_.is_member())) context_.fx.removed = true;
     }
     for (auto& entry : committed)
@@ -131,6 +132,7 @@ void ControlPlane::apply(raft::Entry& entry, Time now) {
   leader_.on_applied(entry.term);
   if (entry.kind != raft::Entry::Kind::command) {
     context_.state.skip(entry.index);
+    if (context_.options.publishes) context_.fx.applied.emplace_back(entry.index, std::nullopt);
     return;
   }
   const auto command = compat::decode_command(entry.data);
@@ -140,6 +142,7 @@ void ControlPlane::apply(raft::Entry& entry, Time now) {
   }
   const bool was_member = context_.is_member();
   context_.state.apply(entry.index, *command);
+  if (context_.options.publishes) context_.fx.applied.emplace_back(entry.index, *command);
   if (was_member && !context_.is_member()) context_.fx.removed = true;
   // Only a node that is part of the cluster now is meant; one that reads an old log is not.
   if (command->body.is<cluster::Shutdown>() && context_.is_member() && exit_at_ == never)
@@ -374,6 +377,7 @@ void ControlPlane::found_anew(Time now) {
       "an operator has declared the majority of the voters lost: this node continues alone with a new cluster log");
   const std::uint64_t index = context_.state.applied + jump;
   context_.state.found_anew(index, context_.self(), raft.group());
+  context_.fx.replaced = true;
   std::string bytes;
   context_.state.encode(bytes);
   raft.found_anew(now, group, index, std::move(bytes), context_.fx.raft);

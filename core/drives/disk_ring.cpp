@@ -36,6 +36,18 @@ void DiskRing::lay_out() {
   ring_ = Ring(places);
 }
 
+DriveMap DiskRing::map() const {
+  DriveMap map{ring_, {}};
+  for (const Disk& disk : all)
+    if (disk.used) map.drives.push_back({disk.id, disk.number, disk.remote ? disk.remote->loop() : ShardIndex{0}});
+  return map;
+}
+
+DriveMap::Drive DriveMap::home_of(Oid oid) const {
+  if (drives.size() <= 1) return drives.empty() ? Drive{} : drives.front();
+  return *std::ranges::find(drives, ring.locate(spread(oid), 1).front(), &Drive::id);
+}
+
 Disk* DiskRing::find(std::uint8_t number) {
   const auto at = std::ranges::find(all, number, &Disk::number);
   return at == all.end() ? nullptr : &*at;

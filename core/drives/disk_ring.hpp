@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/drives/drive_map.hpp"
 #include "core/drives/remote_store.hpp"
 #include "core/ring/ring.hpp"
 #include "core/store/store.hpp"
@@ -38,6 +39,7 @@ class DiskRing {
 
   // Says anew how much of the ring each has: after one was taken into use, emptied, weighed or removed.
   void lay_out();
+  DriveMap map() const;
   Disk* find(std::uint8_t number);
   // The store that has the object, or would get it.
   DiskStore& of(Oid oid) const { return all.size() == 1 ? *all.front().store : *disk_of(oid).store; }

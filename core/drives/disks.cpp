@@ -21,8 +21,8 @@ std::uint64_t crowded_below(const StoreOptions& options, std::uint64_t total) {
 }  // namespace
 
 Disks::Disks(StoreOptions options, std::size_t expected, BufferPool& pool, std::uint64_t random_seed,
-             std::uint8_t store_loops)
-    : options_(options), pool_(pool), random_(random_seed), store_loops_(store_loops) {
+             std::uint8_t store_loops, ShardIndex shards)
+    : options_(options), pool_(pool), random_(random_seed), store_loops_(store_loops), shards_(shards) {
   if (expected <= 1) return;
   const std::uint64_t share = std::max(options.max_dirty_bytes / expected, least_dirty);
   options_.max_dirty_bytes = std::min(options.max_dirty_bytes, share);
@@ -57,12 +57,12 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
     options.extent_bytes = extents.extent_bytes;
   }
   if (!path.empty()) options.notice_prefix = "drive " + path + ": ";
-  if (store_loops_ == 0) {
+  if (const ShardIndex shard = shard_for(options); shard == 0) {
     auto store = std::make_unique<Store>(options, pool_, random_.next());
     disk.local = store.get();
     disk.owned = std::move(store);
   } else {
-    auto store = std::make_unique<disks::RemoteStore>(idlest_loop(), options, random_.next(), orders_);
+    auto store = std::make_unique<disks::RemoteStore>(shard, options, random_.next(), orders_);
     disk.remote = store.get();
     disk.owned = std::move(store);
   }
@@ -86,11 +86,17 @@ void Disks::accept_losses(Time now, StoreEffects& out) {
   for (Disk& disk : disks_.all) disk.store->accept_loss(now, out);
 }
 
-std::uint8_t Disks::idlest_loop() const {
-  std::vector<std::size_t> stores(store_loops_);
+// A file store blocks its thread when its drive hangs, and the node must outlive a data drive. Shard 0 has other work,
+// so it is the last to get a store.
+ShardIndex Disks::shard_for(const StoreOptions& options) const {
+  const bool apart = store_loops_ > 0 && (shards_ == 1 || (options.extent_bytes == 0 && options.disk != 0));
+  std::vector<std::size_t> stores(shards_ + store_loops_);
   for (const Disk& disk : disks_.all)
-    if (disk.remote) ++stores[disk.remote->loop() - 1u];
-  return static_cast<std::uint8_t>(std::ranges::min_element(stores) - stores.begin() + 1);
+    if (disk.store) ++stores[disk.remote ? disk.remote->loop() : 0];
+  const auto candidates = apart ? std::span(stores).subspan(shards_) : std::span(stores).subspan(1, shards_ - 1);
+  const auto idlest = std::ranges::min_element(candidates);
+  if (idlest == candidates.end() || (!apart && stores[0] < *idlest)) return 0;
+  return static_cast<ShardIndex>(&*idlest - stores.data());
 }
 
 void Disks::take_into_use(Disk& disk) {
@@ -104,6 +110,7 @@ void Disks::take_into_use(Disk& disk) {
 
 void Disks::lay_out() {
   disks_.lay_out();
+  if (shards_ > 1) map_ = std::make_shared<const disks::DriveMap>(disks_.map());
   mover_.look_again();
 }
 

@@ -36,9 +36,9 @@ class Disks final : public StoreCalls {
   };
 
   // `options` are those of each store; they share out its memory among `expected` disks. The stores are dealt
-  // out to `store_loops` further loops (store_loop.hpp); 0: they run in this one.
+  // out to `shards`, and to `store_loops` further ones that run nothing else: see NodeOptions.
   Disks(StoreOptions options, std::size_t expected, BufferPool& pool, std::uint64_t random_seed,
-        std::uint8_t store_loops = 0);
+        std::uint8_t store_loops = 0, ShardIndex shards = 1);
   // A single store that belongs to somebody else.
   Disks(Store& only, BufferPool& pool);
   ~Disks() override;
@@ -105,6 +105,10 @@ class Disks final : public StoreCalls {
   disks::Mover& mover() { return mover_; }
   // The mover holds it back, or a disk has just been lost and perhaps had it.
   bool holds_back(Oid oid) const { return paused_ || mover_.holds_back(oid) || (unnoted_ && !holds(oid)); }
+  // Appends all such objects. False if they cannot be listed.
+  bool list_held(std::vector<Oid>& objects) const { return !paused_ && !unnoted_ && mover_.list_held(objects); }
+  // A new one after each change; null with one shard.
+  const std::shared_ptr<const disks::DriveMap>& drive_map() const { return map_; }
 
   // --- As Store has them
 
@@ -142,7 +146,7 @@ class Disks final : public StoreCalls {
     Status status = Status::ok;
   };
 
-  std::uint8_t idlest_loop() const;
+  ShardIndex shard_for(const StoreOptions& options) const;
   void notice_changes();
   void take_into_use(Disk& disk);
   void lay_out();
@@ -151,6 +155,8 @@ class Disks final : public StoreCalls {
   BufferPool& pool_;
   Random random_;
   std::uint8_t store_loops_ = 0;
+  ShardIndex shards_ = 1;
+  std::shared_ptr<const disks::DriveMap> map_;
   std::vector<LoopOrder> orders_;
   disks::DiskRing disks_;
   std::optional<std::uint64_t> missing_since_;

@@ -1,4 +1,4 @@
-// What a node's own loop and its store loops say to each other. They share nothing else but payload.
+// What shard 0 of a node and the stores of its other shards say to each other. They share nothing but payload.
 //
 // A driver carries each direction in order, and loses nothing while the process lives. Both are bounded by the calls
 // that may be under way (StoreOptions::max_queued_ops).
@@ -55,12 +55,14 @@ struct LoopReport {
     Allocation allocation;       // likewise
   };
   using Contents = std::vector<ObjectKey>;  // all that it holds, just before a view says that it is ready
-  // Of all that it holds: after Contents, and before a view says that the census has ended.
+  // Of all that it holds: after Contents, and before a view says that the census has ended. Or of the objects
+  // that direct calls have changed.
   using Allocations = std::vector<AllocatedObject>;
+  using Gone = ObjectKey;  // it was removed, and only a direct call had kept it in the store
   using Notice = std::string;
 
   std::uint8_t disk = 0;
-  std::variant<StoreView, Answer, Contents, Allocations, Notice> what;
+  std::variant<StoreView, Answer, Contents, Allocations, Gone, Notice> what;
 };
 
 }  // namespace sd

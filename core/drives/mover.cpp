@@ -23,6 +23,14 @@ void Mover::on_failed(const Disk& disk) {
   if (uses(disk)) move_->abort();
 }
 
+bool Mover::list_held(std::vector<Oid>& objects) const {
+  constexpr std::size_t most = 64;
+  if (doubles_.size() > most) return false;
+  if (move_) objects.push_back(move_->oid());
+  for (const auto& [oid, back] : doubles_) objects.push_back(oid);
+  return true;
+}
+
 void Mover::forget_singles() {
   std::erase_if(doubles_, [&](const auto& each) { return disks_.holders(each.first).size() < 2; });
 }

@@ -79,6 +79,8 @@ void RemoteStore::on_report(LoopReport&& report, StoreEffects& effects) {
   } else if (const auto* objects = std::get_if<LoopReport::Allocations>(&report.what)) {
     for (const auto& [key, allocation] : *objects)
       if (const auto at = known_.find(key); at != known_.end()) at->second.allocation = allocation;
+  } else if (const auto* gone = std::get_if<LoopReport::Gone>(&report.what)) {
+    if (const auto at = known_.find(*gone); at != known_.end() && at->second.creating == 0) known_.erase(at);
   } else {
     effects.notices.push_back(std::get<LoopReport::Notice>(std::move(report.what)));
   }

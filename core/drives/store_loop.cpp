@@ -6,6 +6,10 @@
 
 namespace sd {
 
+namespace {
+constexpr Time direct_report_delay = milliseconds(10);
+}  // namespace
+
 void StoreLoop::on_order(Time now, LoopOrder&& order, Effects& out) {
   if (const auto* open = std::get_if<LoopOrder::Open>(&order.what))
     disks_.try_emplace(order.disk, *open, pool_).first->second.store.open(now, effects_);
@@ -26,6 +30,11 @@ void StoreLoop::on_order(Time now, LoopOrder&& order, Effects& out) {
   } else if (std::holds_alternative<LoopOrder::AcceptLoss>(order.what)) {
     disk.store.accept_loss(now, effects_);
   } else if (std::holds_alternative<LoopOrder::Close>(order.what)) {
+    disk.calls.each([&](std::uint64_t, const Call& each) {
+      if (!each.before) return;
+      out.direct.emplace_back().ticket = each.ticket;
+      out.direct.back().status = Status::io_error;
+    });
     disks_.erase(at);
     return;
   }
@@ -41,6 +50,21 @@ void StoreLoop::call(Time now, Disk& disk, LoopOrder::Call&& order) {
   refused.status = Status::unavailable;
 }
 
+std::optional<Allocation> StoreLoop::find(std::uint8_t disk, ObjectKey key) const {
+  const auto at = disks_.find(disk);
+  if (at == disks_.end() || !at->second.store.ready()) return std::nullopt;
+  const Allocation allocation = at->second.store.allocation(key);
+  return allocation.stored ? std::optional(allocation) : std::nullopt;
+}
+
+void StoreLoop::call_directly(Time now, std::uint8_t number, StoreCall&& call, Allocation found, Effects& out) {
+  Disk& disk = disks_.at(number);
+  disk.report_at = std::min(disk.report_at, now + direct_report_delay);
+  call.ticket = disk.calls.insert({call.ticket, call.key, found});
+  disk.store.call(now, std::move(call), effects_);
+  collect(disk, out);
+}
+
 void StoreLoop::on_disk(Time now, DiskDone&& done, Effects& out) {
   const auto at = disks_.find(done.disk);
   if (at == disks_.end()) return;  // it was closed
@@ -48,7 +72,7 @@ void StoreLoop::on_disk(Time now, DiskDone&& done, Effects& out) {
   disk.store.on_disk(now, std::move(done), effects_);
   collect(disk, out);
   // Work in the background wakes the node only when it is over.
-  disk.news = disk.news || disk.store.stats().disk_in_flight == 0;
+  disk.news = disk.news || (disk.report_at == never && disk.store.stats().disk_in_flight == 0);
 }
 
 void StoreLoop::tick(Time now, Effects& out) {
@@ -64,13 +88,14 @@ void StoreLoop::end_step(Time now, Effects& out) {
   for (auto& [number, disk] : disks_) {
     disk.store.flush_batch(now, effects_);
     collect(disk, out);
-    if (disk.news) tell(disk, out);
+    if (!disk.changed.empty()) disk.report_at = std::min(disk.report_at, now + direct_report_delay);
+    if (disk.news || now >= disk.report_at) tell(disk, out);
   }
 }
 
 Time StoreLoop::next_deadline() const {
   Time next = never;
-  for (const auto& [number, disk] : disks_) next = std::min(next, disk.store.next_deadline());
+  for (const auto& [number, disk] : disks_) next = std::min({next, disk.store.next_deadline(), disk.report_at});
   return next;
 }
 
@@ -80,8 +105,16 @@ void StoreLoop::collect(Disk& disk, Effects& out) {
   for (DiskOp& op : effects_.disk) out.disk.push_back(std::move(op));
   for (std::string& text : effects_.notices) out.reports.push_back({disk.number, std::move(text)});
   for (StoreDone& done : effects_.done) {
-    const auto [ticket, key] = *disk.calls.take(done.ticket);
+    const auto [ticket, key, before] = *disk.calls.take(done.ticket);
     done.ticket = ticket;
+    if (before) {
+      if (store.ready() && store.allocation(key) != *before) {
+        disk.changed.push_back(key);
+        if (!store.holds_strip(key)) out.reports.push_back({disk.number, key});
+      }
+      out.direct.push_back(std::move(done));
+      continue;
+    }
     const auto stored = store.ready() ? std::optional(store.holds_strip(key)) : std::nullopt;
     out.reports.push_back({disk.number, LoopReport::Answer{std::move(done), stored, store.allocation(key)}});
     disk.news = true;
@@ -102,6 +135,11 @@ void StoreLoop::tell(Disk& disk, Effects& out) {
   const StoreStats stats = store.stats();
   if (store.ready() && (!disk.told.ready || (stats.uncounted == 0 && disk.told.stats.uncounted > 0)))
     out.reports.push_back({disk.number, store.allocations(Oid{}, Oid{UINT64_MAX}, SIZE_MAX).objects});
+  LoopReport::Allocations changed;
+  for (const ObjectKey key : disk.changed) changed.push_back({key, store.allocation(key)});
+  if (!changed.empty()) out.reports.push_back({disk.number, std::move(changed)});
+  disk.changed.clear();
+  disk.report_at = never;
   disk.told = {store.ready(), store.failed(), disk.told.opened, store.space_left(), stats};
   disk.news = false;
   out.reports.push_back({disk.number, disk.told});

@@ -1,10 +1,10 @@
-// A further loop of a node: the stores of some of its disks, with their journals, checksums and system calls.
+// The stores that run in a shard other than 0.
 //
-// It knows nothing of the cluster. The node's own loop decides who may ask what, and in which order; this one carries
-// that out in the same order, and reports (loop_messages.hpp, remote_store.hpp).
+// It knows nothing of the cluster. It carries out the orders of shard 0 in their order, and reports (loop_messages.hpp,
+// remote_store.hpp). Its own shard may also call a store directly, but only for an object that is there.
 //
 // How to drive it: hand it orders, results of the disks and ticks, as many as there are; then call end_step. Perform
-// `disk`, and give `reports` to Node::on_reports: those of one step in one call.
+// `disk`, and send `reports` to shard 0: those of one step together.
 #pragma once
 #include <functional>
 #include <map>
@@ -19,11 +19,16 @@ class StoreLoop {
   struct Effects {
     std::vector<DiskOp> disk;
     std::vector<LoopReport> reports;
+    std::vector<StoreDone> direct;  // results of direct calls
   };
 
   explicit StoreLoop(BufferPool& pool) : pool_(pool) {}
 
   void on_order(Time now, LoopOrder&& order, Effects& out);
+  // Nothing unless the store is ready and holds the object.
+  std::optional<Allocation> find(std::uint8_t disk, ObjectKey key) const;
+  // `found`: what `find` has just returned.
+  void call_directly(Time now, std::uint8_t disk, StoreCall&& call, Allocation found, Effects& out);
   void on_disk(Time now, DiskDone&& done, Effects& out);
   void tick(Time now, Effects& out);  // harmless if early
   void end_step(Time now, Effects& out);
@@ -33,14 +38,22 @@ class StoreLoop {
   void each(const std::function<void(std::uint8_t disk, const Store& store)>& look) const;
 
  private:
+  struct Call {
+    std::uint64_t ticket = 0;  // the sender's
+    ObjectKey key;
+    std::optional<Allocation> before = {};  // of a direct call
+  };
   struct Disk {
     Disk(const LoopOrder::Open& open, BufferPool& pool)
         : number(open.options.disk), store(open.options, pool, open.random_seed) {}
     std::uint8_t number;
     Store store;
-    SlotTable<std::pair<std::uint64_t, ObjectKey>> calls;  // with their senders' tickets
+    SlotTable<Call> calls;
     StoreView told;
     bool news = false;  // worth a view
+    // Direct calls do not wake shard 0 each. It learns of them at this time, and of the allocations that they changed.
+    Time report_at = never;
+    std::vector<ObjectKey> changed;
   };
 
   void call(Time now, Disk& disk, LoopOrder::Call&& order);

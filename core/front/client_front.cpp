@@ -35,8 +35,8 @@ void ClientFront::on_closed(Time, StreamId stream, StreamEffects& fx) {
   carry_out(fx);
 }
 
-void ClientFront::on_io(Time, Ticket, IoDone&& done, StreamEffects& fx) {
-  service_.on_io(done.ticket, done.status, std::move(done.payload), backend_, scratch_);
+void ClientFront::on_io(Time, Ticket ticket, IoDone&& done, StreamEffects& fx) {
+  service_.on_io(ticket.id, done.status, std::move(done.payload), backend_, scratch_);
   carry_out(fx);
 }
 

@@ -10,11 +10,11 @@
 
 namespace sd::front {
 
-class Front;
+class Requester;
 
 // A request of a front, on its way. What it means, so that the front need not look it up when it is answered.
 struct Ticket {
-  Front* front = nullptr;
+  Requester* front = nullptr;
   StreamId stream = 0;
   std::uint64_t id = 0;  // of the session
   IoRequest::Kind kind{};
@@ -41,19 +41,28 @@ class Host {
   // For the cluster's log. May get lost, and nobody is told the outcome: look at the state, and say it again.
   virtual void suggest(cluster::CommandBody body) = 0;
   // Nobody waits for the requests of that stream any more.
-  virtual void abandon(const Front& front, StreamId stream) = 0;
+  virtual void abandon(const Requester& front, StreamId stream) = 0;
   // Requests of this VDI are waiting for its I/O limit, at an owner that responds.
   virtual bool is_throttled(std::uint64_t /*known_as*/) const { return false; }
+  // The VDI's clients and locks belong to this shard of the node.
+  virtual bool is_here(const cluster::Vdi&) { return true; }
 
  protected:
   ~Host() = default;
 };
 
-class Front : public StreamHandler {
+class Requester {
  public:
-  virtual ~Front() = default;
   // The ticket is a copy: the front may submit more meanwhile, and a table of tickets that the host keeps grows.
   virtual void on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx) = 0;
+
+ protected:
+  ~Requester() = default;
+};
+
+class Front : public StreamHandler, public Requester {
+ public:
+  virtual ~Front() = default;
   // The state may have changed, and time has passed.
   virtual void tick(Time now, StreamEffects& fx) = 0;
   // The node stops: clients go elsewhere as soon as what they have in flight is answered.

@@ -1,5 +1,7 @@
 #include "core/front/locks.hpp"
 
+#include "core/base/sim_bug.hpp"
+
 namespace sd::front {
 
 namespace {
@@ -101,15 +103,16 @@ void Locks::on_closed(StreamId stream, bool orderly) {
 std::vector<cluster::CommandBody> Locks::commands_due(const cluster::Vdi& vdi) const {
   using How = cluster::DetachHolder::How;
   std::vector<cluster::CommandBody> due;
+  const auto is_here = [&] { return host_.is_here(vdi) || SD_BUG(unlock_for_other_shard); };
   for (const cluster::HolderConnection& each : host_.state().holders_of(vdi).connections) {
-    if (each != connection(static_cast<StreamId>(each.stream))) continue;
+    if (each != connection(static_cast<StreamId>(each.stream)) || !is_here()) continue;
     const Claim* claim = find(each.stream, vdi, true);
     if (claim && claim->stage <= Claim::Stage::attached) continue;
     const How how = !claim ? How::unused : claim->stage == Claim::Stage::lost ? How::lost : How::orderly;
     due.emplace_back(cluster::DetachHolder{vdi.vid, vdi.known_as, each, how});
   }
   const cluster::DiskLock& lock = vdi.lock;
-  if (!lock.held() || !lock.same_holder(host_.holder(static_cast<StreamId>(lock.attachment)))) return due;
+  if (!lock.held() || !lock.same_holder(host_.holder(static_cast<StreamId>(lock.attachment))) || !is_here()) return due;
   const Claim* claim = find(lock.attachment, vdi, false);
   if (claim && claim->stage == Claim::Stage::asking) return due;
   // A duplicate LockDisk can give the lock to a connection that has already lost it.

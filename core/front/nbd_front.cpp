@@ -323,6 +323,7 @@ Introduction NbdFront::introduction(StreamId stream) const {
 }
 
 void NbdFront::stop(Time now, StreamEffects& fx) {
+  stopping_ = true;
   for (auto& [stream, connection] : connections_) {
     nbd::Effects nfx;
     connection.session.shutdown(nfx);
@@ -462,6 +463,7 @@ std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& w
 // Answers a client that waits for its disk, if the cluster can tell by now.
 void NbdFront::resolve(Time now, StreamId stream, Connection& connection, StreamEffects& fx) {
   if (connection.wanted_deadline == 0) return;
+  connection.moves_for = 0;
   const bool known = host_.knows_disks(connection.wanted_deadline - export_patience);
   if (!known && now < connection.wanted_deadline) return;
   const auto name = parse_export_name(connection.wanted);
@@ -493,6 +495,10 @@ void NbdFront::open_export(Connection& connection, const ExportName& name, nbd::
 std::optional<Status> NbdFront::attach(Time now, Connection& connection, const ExportName& name, std::string& why) {
   using Kind = Locks::Verdict::Kind;
   const cluster::Vdi* vdi = disk_of(name.vdi);
+  if (connection.attaches && !connection.session.closed() && find(connection.who, name) && !host_.is_here(*vdi)) {
+    connection.moves_for = vdi->vid;
+    return std::nullopt;
+  }
   // Who may not write to it has no business to keep others from it; find() says what such a client gets.
   if (!connection.attaches || !vdi || use_of(connection.who, *vdi) < access::Use::write) return Status::ok;
   if (!vdi->is_disk()) return name.exclusive ? Status::read_only : Status::ok;  // a snapshot

@@ -73,6 +73,12 @@ class NbdFront final : public Front {
   void check_invariants() const;
   bool waits() const { return !resolving_.empty(); }  // somebody does, for what the node knows
 
+  // A connection on its way to the shard of the VDI that it asks for. It has no lock or request yet.
+  class Moving;
+  // Removes the next such connection; null if there is none. Call it after `tick`, before the state changes.
+  std::shared_ptr<Moving> release();
+  void adopt(Time now, Moving& moving, StreamEffects& fx);
+
  private:
   // A WRITE_ZEROES that keeps space allocated is as much work as a write, and may be as large as the disk: it is
   // carried out piece by piece, a few at a time, and ends with the first failure. So is any other zeroing or trim of
@@ -87,6 +93,7 @@ class NbdFront final : public Front {
   struct Connection final : nbd::Allowance {
     Connection(NbdFront& front_, StreamId stream_)
         : front(front_), stream(stream_), session(front_.session_options(), front_.pool_, this) {}
+    Connection(NbdFront& front_, Connection& from);  // see Moving
     bool take(std::size_t bytes) override { return front.take(*this, bytes); }
 
     NbdFront& front;
@@ -123,6 +130,7 @@ class NbdFront final : public Front {
     Time locked_until = 0;     // ... and whoever else holds it is waited for until then
     std::uint64_t lock = 0;    // IoRequest::lock
     bool unnamed_lock = false;
+    Vid moves_for = 0;  // the VDI that it asks for, if another shard serves that
     bool hung_up = false;
     std::vector<std::byte> rest;  // the last bytes of a client that hung up in order ...
     std::size_t rest_taken = 0;   // ... and how many of them the session has
@@ -195,7 +203,18 @@ class NbdFront final : public Front {
   std::set<StreamId> with_waits_;    // for free space or a final flush; some may have closed since
   Time check_waits_at_ = 0, warn_of_space_at_ = 0;
 
+  bool stopping_ = false;
   nbd::Effects scratch_;
+};
+
+class NbdFront::Moving {
+ public:
+  StreamId stream() const { return connection_.key(); }
+  Vid vid() const { return connection_.mapped().moves_for; }
+
+ private:
+  friend class NbdFront;
+  std::map<StreamId, Connection>::node_type connection_;
 };
 
 }  // namespace sd::front

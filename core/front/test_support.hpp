@@ -19,7 +19,7 @@ class FakeHost final : public Host {
     requests.emplace_back(ticket, std::move(io));
     return requests.size();
   }
-  void abandon(const Front&, StreamId stream) override { abandoned.push_back(stream); }
+  void abandon(const Requester&, StreamId stream) override { abandoned.push_back(stream); }
   cluster::DiskLock holder(StreamId stream) const override { return {9, 1, stream, 0}; }
   void suggest(cluster::CommandBody body) override { apply(std::move(body)); }
 

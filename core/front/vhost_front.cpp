@@ -129,7 +129,7 @@ void VhostFront::tick(Time now, StreamEffects& fx) {
   if (!caught_up_) return;
   const bool retries = now >= retry_at_;
   if (retries) retry_at_ = now + seconds(1);
-  if (changed) sockets_.follow(host_.state(), host_.holder(0).node);
+  if (changed) sockets_.follow(host_);
   if (changed || retries) sockets_.listen(now, fx);
   for (auto& [stream, guest] : guests_) {
     if (!guest.device) continue;

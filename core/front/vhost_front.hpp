@@ -46,6 +46,7 @@ class VhostFront final : public Front {
   bool sleep();
 
   VhostSockets& sockets() { return sockets_; }
+  const VhostSockets& sockets() const { return sockets_; }
   void list_users(Time now, std::vector<client::DiskUser>& users) const;
   // The VDIs that should follow their guests to this node. A QEMU whose guest has migrated stays connected, and even
   // starts its queues again after a reconnect, but it sends no request.

@@ -2,12 +2,15 @@
 
 namespace sd::front {
 
-void VhostSockets::follow(const cluster::State& state, NodeId self) {
+void VhostSockets::follow(Host& host) {
+  const cluster::State& state = host.state();
+  const NodeId self = host.holder(0).node;
   version_ = state.attachments_version;
   std::map<std::string, Socket> wanted;
   for (const auto& [known_as, of_vdi] : state.attachments) {
     for (const cluster::Attachment& attachment : of_vdi.list) {
       if (attachment.node != self) continue;
+      if (const cluster::Vdi* vdi = state.disk(of_vdi.vid, known_as); vdi && !host.is_here(*vdi)) continue;
       const Socket* old = find(attachment.socket);
       if (old && old->attachment.id == attachment.id) wanted.insert(sockets_.extract(attachment.socket));
       Socket& socket = wanted[attachment.socket];
@@ -43,7 +46,6 @@ void VhostSockets::listen(Time now, StreamEffects& fx) {
 }
 
 vhost::Result<> VhostSockets::check(const std::string& name) {
-  if (const Socket* old = find(name); old && old->listening) return {};  // its removal is pending
   auto opened = open(name);
   if (opened) directory_->remove(name);
   return opened;

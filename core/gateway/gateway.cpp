@@ -20,6 +20,7 @@ namespace {
 constexpr Time retry_interval = milliseconds(250);
 constexpr Time forward_again_after = seconds(2);
 constexpr Time ask_again_after = seconds(1);
+constexpr unsigned number_bits = 40;  // above them a request's number has the starts of its node
 
 bool counts_objects(IoRequest::Kind kind) {
   return kind == IoRequest::Kind::map || kind == IoRequest::Kind::check || kind == IoRequest::Kind::owners ||
@@ -37,9 +38,9 @@ bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& reques
          state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
 }
 // Such a gateway drops its clients' requests as soon as it finds out, and the clients may have been replaced by now.
-bool was_removed(const cluster::State& state, NodeId gateway) {
+bool was_removed(const cluster::State& state, NodeId gateway, bool has_restarted) {
   if (SD_BUG(keep_clients_when_removed) || SD_BUG(carry_out_late) || SD_BUG(number_is_disk)) return false;
-  return !state.is_up(gateway);
+  return has_restarted || !state.is_up(gateway);
 }
 // As the pool hands it out. What a disk asks of its ancestor does not count: a request that holds memory waits for it.
 std::uint64_t memory_for(const peer::GatewayRequest& message) {
@@ -51,14 +52,16 @@ std::uint64_t memory_for(const peer::GatewayRequest& message) {
 }  // namespace
 
 Gateway::Gateway(NodeId self, Incarnation incarnation, BufferPool& pool, const cluster::State& state,
-                 const cluster::Placement& placement, const replication::Limits& limits, BlockCache* cache)
+                 const cluster::Placement& placement, const replication::Limits& limits, BlockCache* cache,
+                 cluster::ShardMap* shards)
     : self_(self),
       pool_(pool),
       state_(state),
       placement_(placement),
       limits_(limits),
       cache_(cache),
-      next_number_(starts_of(incarnation) << 40 | 1) {}
+      shards_(shards ? *shards : only_shard_),
+      first_number_(starts_of(incarnation) << number_bits | 1) {}
 
 void Gateway::submit(Time now, std::uint64_t ticket, IoRequest&& request, GatewayEffects& out) {
   const cluster::Vdi* vdi = request.is_trim() ? state_.disk(request.vid, request.created_index) : nullptr;
@@ -159,6 +162,14 @@ bool Gateway::is_ahead_of_log(const Pending& p, const cluster::Vdi& vdi) const {
          (vdi.vid != p.request.vid || (p.request.watermark != 0 && state_.level < retries_level));
 }
 
+// After a restart the sender may use another shard, whose requests do not void the old ones at the Forwarder.
+bool Gateway::is_of_other_process(const Pending& p) const {
+  const cluster::Member* sender = state_.member(p.from);
+  if (!sender || (state_.level < shards_level && p.from_shard == 0)) return false;
+  const std::uint64_t starts = p.from_id >> number_bits, known = starts_of(sender->incarnation);
+  return starts < known || (starts > known && p.first_index > state_.applied);
+}
+
 void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   Pending& p = *pending_.find(id);
   IoRequest& r = p.request;
@@ -196,7 +207,8 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
     return;
   }
   p.where = Pending::Where::waiting;
-  if (p.from != 0 && (!serving_ || vdi->owner != self_ ||
+  const bool owns = jobs_.owns(*vdi);
+  if (p.from != 0 && (!serving_ || !owns ||
                       (vdi->owner_since != p.owner_index && !SD_BUG(carry_out_late) && !SD_BUG(number_is_disk)))) {
     // Its gateway has to find the owner. Kept here it could be carried out much later, after it was given to another.
     // The same holds of what was sent before another node owned the disk, and this one again.
@@ -207,18 +219,17 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
     finish(now, id, judged, {}, out);
     return;
   }
-  if (p.from != 0 && r.is_change() && was_removed(state_, p.from)) {
+  if (p.from != 0 && r.is_change() && was_removed(state_, p.from, is_of_other_process(p))) {
     finish(now, id, Status::stale, {}, out);
     return;
   }
   if (serving_) {
     const auto* owner = state_.member(vdi->owner);
-    if (vdi->owner == self_ &&
-        (jobs_.held_by_handover(vdi->vid) || jobs_.held_by_cut(now, r, p.first_index, p.asker, *vdi, out))) {
+    if (owns && (jobs_.held_by_handover(vdi->vid) || jobs_.held_by_cut(now, r, p.first_index, p.asker, *vdi, out))) {
       waiting_.insert(id);
       return;
     }
-    if (vdi->owner == self_) return serve_here(now, id, *vdi, out);
+    if (owns) return serve_here(now, id, *vdi, out);
     if (owner && owner->up) {
       waiting_.erase(id);
       if (p.first_index == 0) p.first_index = state_.applied;
@@ -319,6 +330,7 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
   p.again_at = now + (forward_again_after << std::min(p.repeats++, 4u));
   peer::GatewayRequest message;
   message.id = p.number;
+  message.shard = shards_.here();
   message.oldest = p.number;
   for (const auto& [number, other] : forwarded_)
     if (pending_.find(other)->sent_to == owner) {
@@ -350,16 +362,17 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   // A request for a node whose address this one has taken says nothing about the requests for this one.
   const cluster::Vdi* vdi = state_.disk(message.vid, message.created_index);
   const bool for_self = vdi && vdi->owner == self_ && vdi->owner_since == message.owner_index;
-  Forwarder::Known* known =
-      state_.member(from) ? forwarders_[from].on_request(now, message.id, for_self ? message.oldest : 0) : nullptr;
+  Forwarder::Known* known = state_.member(from) ? forwarders_[{from, message.shard}].on_request(
+                                                      now, message.id, for_self ? message.oldest : 0)
+                                                : nullptr;
   if (!known) return;
   SD_SOMETIMES(known->stage != Stage::to_begin, forward_repeated);
   if (known->stage == Stage::answered)
-    out.messages.emplace_back(from, peer::GatewayReply{message.id, known->status, {}});
+    out.messages.emplace_back(from, peer::GatewayReply{message.id, known->status, {}, message.shard});
   if (known->stage != Stage::to_begin) return;
   const std::uint64_t memory = memory_for(message);
   if (memory > 0 && forwarded_bytes_ > 0 && forwarded_bytes_ + memory > limits_.forwarded_bytes) {
-    out.messages.emplace_back(from, peer::GatewayReply{message.id, Status::unavailable, {}});
+    out.messages.emplace_back(from, peer::GatewayReply{message.id, Status::unavailable, {}, message.shard});
     return;
   }
   forwarded_bytes_ += memory;
@@ -369,6 +382,7 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   pending.interrupted = known->interrupted;
   pending.of_client = message.of_client;
   pending.from = from;
+  pending.from_shard = message.shard;
   pending.from_id = message.id;
   pending.owner_index = message.owner_index;
   pending.first_index = message.first_index;
@@ -411,8 +425,8 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
     if (is_last_part(p.ticket, status)) out.done.push_back({p.ticket, status, std::move(payload)});
   } else {
     const Oid object = Oid::data(p.request.vid, static_cast<std::uint32_t>(p.request.offset / limits::object_size));
-    forwarders_[p.from].on_answer(p.from_id, status, p.request.is_change(), p.interrupted, object);
-    out.messages.emplace_back(p.from, peer::GatewayReply{p.from_id, status, std::move(payload)});
+    forwarders_[{p.from, p.from_shard}].on_answer(p.from_id, status, p.request.is_change(), p.interrupted, object);
+    out.messages.emplace_back(p.from, peer::GatewayReply{p.from_id, status, std::move(payload), p.from_shard});
   }
   if (p.is_own_change()) open_changes_.close(p.request.created_index, p.request.origin.number);
   if (p.number != 0) forwarded_.erase(p.number);
@@ -462,7 +476,7 @@ void Gateway::on_lost_copy(Time now, const peer::ObjectRequest& request, Gateway
   if (!serving_ && !volumes_.contains(request.vid)) return;
   const cluster::Member* owner = state_.member(vdi->owner);
   const cluster::Vdi* disk = vdi->predecessor != 0 ? state_.find(vdi->predecessor) : vdi;  // has its successor's owner
-  if (vdi->owner == self_)
+  if (jobs_.owns(*vdi))
     volume(now, request.vid, out).on_lost_copy(now, request.oid, request.version != Version{}, out.volume);
   else if (disk && (!owner || !owner->up))
     ask_for_ownership(now, *disk, out);
@@ -562,7 +576,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
   jobs_.convert(now, out);
   end_unusable_volumes();
   jobs_.forget_ended(now, out);
-  std::erase_if(forwarders_, [&](const auto& entry) { return !state_.member(entry.first); });
+  std::erase_if(forwarders_, [&](const auto& entry) { return !state_.member(entry.first.first); });
   // Forwarded to a node that is not the owner now, or is again and was not in between; or to a process that is over.
   std::vector<std::uint64_t> lost;
   for (const auto& [number, id] : forwarded_) {
@@ -638,9 +652,14 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   collect(now, out);
 }
 
+// Unlike ShardMap::is_here, it makes no assignment.
+bool Gateway::is_assigned_here(const cluster::Vdi& vdi) const {
+  return shards_.find(cluster::ShardMap::lineage_of(vdi)).value_or(0) == shards_.here();
+}
+
 bool Gateway::serves(Vid vid) const {
   const cluster::Vdi* vdi = state_.find(vid);
-  if (!serving_ || !vdi || vdi->owner != self_) return false;
+  if (!serving_ || !vdi || vdi->owner != self_ || !is_assigned_here(*vdi)) return false;
   bool serves = !jobs_.held_by_handover(vid);
   pending_.each([&](std::uint64_t, const Pending& each) {
     serves = serves || (each.where == Pending::Where::volume && each.request.vid == vid);
@@ -675,8 +694,11 @@ SweepProgress Gateway::sweep() const {
 }
 
 std::string_view Gateway::check_state() const {
-  for (const auto& [vid, volume] : volumes_)
+  for (const auto& [vid, volume] : volumes_) {
     if (std::string_view broken = volume->check_state(); !broken.empty()) return broken;
+    const cluster::Vdi* vdi = shards_.count() > 1 && volume->usable() ? state_.find(vid) : nullptr;
+    if (vdi && !is_assigned_here(*vdi)) return "a volume runs in the shard of its VDI";
+  }
   if (std::string_view broken = jobs_.check_state(); !broken.empty()) return broken;
   for (const std::uint64_t id : waiting_) {
     const Pending* pending = pending_.find(id);

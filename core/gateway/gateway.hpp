@@ -1,5 +1,6 @@
 // Where clients' requests enter: finds the owner of each disk, serves the disks that this node owns, forwards the rest,
-// and keeps every request until it is answered, through changes of owner and epoch.
+// and keeps every request until it is answered, through changes of owner and epoch. Each shard of a node has a gateway,
+// and forwards to another shard as it does to another node.
 //
 // Promises:
 // - Each request is answered once. It waits while the node holds no lease, while the disk has no owner, while its
@@ -34,7 +35,8 @@ namespace sd {
 class Gateway final : private VdiJobs::Host {
  public:
   Gateway(NodeId self, Incarnation incarnation, BufferPool& pool, const cluster::State& state,
-          const cluster::Placement& placement, const replication::Limits& limits = {}, BlockCache* cache = nullptr);
+          const cluster::Placement& placement, const replication::Limits& limits = {}, BlockCache* cache = nullptr,
+          cluster::ShardMap* shards = nullptr);
   Gateway(Gateway&&) = delete;  // its jobs refer to it
 
   // done: ok, io_error, no_space, not_found (no such disk), invalid (outside the disk), locked (somebody else has
@@ -62,6 +64,7 @@ class Gateway final : private VdiJobs::Host {
   bool hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out) {
     return jobs_.hand_over(now, vid, to, pause_limit, out);
   }
+  std::size_t handovers() const { return jobs_.handovers(); }
   bool is_released(Vid vid) const { return jobs_.is_released(vid); }
   bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out) {
     return jobs_.recover(now, budget, adopt, out);
@@ -82,6 +85,7 @@ class Gateway final : private VdiJobs::Host {
 
   // See ObjectRequest::is_for_gateway.
   peer::ObjectReply reply_to(const peer::ObjectRequest& request);
+  bool has_passed(const peer::HorizonQuery& horizon) const;
   // False if it is none of retry_messages.hpp.
   bool on_retry_message(Time now, NodeId from, const peer::Message& message, GatewayEffects& out);
 
@@ -102,6 +106,7 @@ class Gateway final : private VdiJobs::Host {
     enum class Where : std::uint8_t { waiting, volume, forwarded };
     std::uint64_t ticket = 0;  // of a request from this node's fronts ...
     NodeId from = 0;           // ... or the gateway that forwarded it
+    ShardIndex from_shard = 0;
     std::uint64_t from_id = 0;
     std::uint64_t memory = 0;  // its part of forwarded_bytes_
     IoRequest request;
@@ -163,6 +168,8 @@ class Gateway final : private VdiJobs::Host {
   }
   void serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, GatewayEffects& out);
   bool is_ahead_of_log(const Pending& pending, const cluster::Vdi& vdi) const;
+  bool is_of_other_process(const Pending& pending) const;
+  bool is_assigned_here(const cluster::Vdi& vdi) const;
   bool reroute(Time now, GatewayEffects& out);
   // gateway_volumes.cpp
   Volume& volume(Time now, Vid vid, GatewayEffects& out) override;
@@ -172,7 +179,6 @@ class Gateway final : private VdiJobs::Host {
   void tick_volumes(Time now, GatewayEffects& out);
   // gateway_retries.cpp
   peer::TrimsReply reply_to(const peer::TrimsQuery& query) const;
-  bool has_passed(const peer::HorizonQuery& horizon) const;
   bool all_have_passed(Time now, const peer::HorizonQuery& horizon, GatewayEffects& out) override;
   TrimOrder::Verdict order_with_trims(Time now, const IoRequest& change, const cluster::Vdi& vdi, bool retried,
                                       GatewayEffects& out);
@@ -188,6 +194,8 @@ class Gateway final : private VdiJobs::Host {
   const cluster::Placement& placement_;
   replication::Limits limits_;
   BlockCache* cache_;
+  cluster::ShardMap only_shard_{state_};
+  cluster::ShardMap& shards_;
   bool serving_ = false;
   std::uint64_t member_since_ = 0;  // a log index since which this process is up without a break; 0: none yet
   Volumes volumes_;
@@ -199,14 +207,15 @@ class Gateway final : private VdiJobs::Host {
   Time epoch_seen_at_ = never;
   std::map<Vid, std::uint64_t> volume_numbers_;
   std::uint64_t last_volume_ = 0;
-  VdiJobs jobs_{self_, pool_, state_, placement_, *this, volumes_, awake_, serving_};
+  VdiJobs jobs_{self_, pool_, state_, placement_, shards_, *this, volumes_, awake_, serving_};
   std::vector<AncestorAnswer> ancestor_answers_;
   SlotTable<Pending> pending_;
   std::set<std::uint64_t> waiting_;                   // pending ids, by id
   std::map<std::uint64_t, std::uint64_t> forwarded_;  // number -> pending id
   std::map<std::uint64_t, SplitTrim> split_trims_;    // by ticket: see trim_parts.hpp
-  std::uint64_t next_number_;
-  std::map<NodeId, Forwarder> forwarders_;
+  const std::uint64_t first_number_;
+  std::uint64_t next_number_ = first_number_;
+  std::map<std::pair<NodeId, ShardIndex>, Forwarder> forwarders_;
   std::uint64_t forwarded_bytes_ = 0;  // that their requests hold here
   std::map<Vid, Time> asked_;          // ownership
   // Of disks that were locked at some time: the lock before which no change is under way at this owner any more.

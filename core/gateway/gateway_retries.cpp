@@ -16,10 +16,7 @@ constexpr Time horizon_query_interval = milliseconds(500);
 
 peer::ObjectReply Gateway::reply_to(const peer::ObjectRequest& request) {
   using Asked = peer::ObjectRequest::Op;
-  peer::ObjectReply reply;
-  reply.id = request.id;
-  reply.asker = request.asker;
-  reply.vid = request.vid;
+  peer::ObjectReply reply = peer::addressed_reply(request);
   reply.generation = request.generation;
   if (request.op == Asked::unnamed) {
     const cluster::Vdi* vdi = state_.find(request.vid);
@@ -48,7 +45,9 @@ peer::ObjectReply Gateway::reply_to(const peer::ObjectRequest& request) {
 }
 
 peer::TrimsReply Gateway::reply_to(const peer::TrimsQuery& query) const {
-  peer::TrimsReply reply{query.id, query.vid, query.known_as, next_number_, next_number_, {}};
+  // A VDI without a shard may get one that has made no request yet.
+  const std::uint64_t next = shards_.find(query.known_as) ? next_number_ : first_number_;
+  peer::TrimsReply reply{query.id, query.vid, query.known_as, next, next, {}};
   pending_.each([&](std::uint64_t, const Pending& p) {
     const IoRequest& change = p.request;
     if (!p.is_own_change() || change.created_index != query.known_as) return;
@@ -77,11 +76,12 @@ bool Gateway::all_have_passed(Time now, const peer::HorizonQuery& horizon, Gatew
   auto& [unheard, ask_at] = at->second;
   if (is_new)
     for (const auto& [id, member] : state_.members) unheard.push_back(id);
-  std::erase_if(unheard, [&](NodeId id) { return id == self_ ? has_passed(horizon) : !state_.is_up(id); });
+  const NodeId here = shards_.count() == 1 ? self_ : 0;
+  std::erase_if(unheard, [&](NodeId id) { return id == here ? has_passed(horizon) : !state_.is_up(id); });
   if (now >= ask_at) {
     ask_at = now + horizon_query_interval;
     for (const NodeId id : unheard)
-      if (id != self_) out.messages.emplace_back(id, horizon);
+      if (id != here) out.messages.emplace_back(id, horizon);
   }
   return unheard.empty();
 }
@@ -127,7 +127,7 @@ TrimOrder::Verdict Gateway::order_with_trims(Time now, const IoRequest& change, 
 void Gateway::on_trims(Time now, NodeId from, const peer::TrimsReply& reply, GatewayEffects& out) {
   TrimOrder* order = trim_order(reply.known_as);
   const cluster::Vdi* vdi = state_.disk(reply.vid, reply.known_as);
-  if (!order || !vdi || vdi->owner != self_ || !state_.is_up(from)) return;
+  if (!order || !vdi || !jobs_.owns(*vdi) || !state_.is_up(from)) return;
   order->on_reply(from, reply);
   if (!order->is_quiet()) open_trim_orders_.insert(reply.known_as);
   volume(now, vdi->vid, out).raise_watermark({from, reply.watermark});

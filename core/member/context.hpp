@@ -16,6 +16,7 @@
 #include "core/cluster/state.hpp"
 #include "core/cluster/throttle.hpp"
 #include "core/drives/disks.hpp"
+#include "core/member/plain_io.hpp"
 #include "core/member/reserve.hpp"
 #include "core/peer/listing.hpp"
 #include "core/peer/message.hpp"
@@ -34,13 +35,11 @@ struct ReplicaEffects {
   // fetches, to the source of a pull; `lost`, to an owner, perhaps this node
   std::vector<std::pair<NodeId, peer::ObjectRequest>> requests;
   std::vector<std::pair<NodeId, peer::DigestReply>> digests;
+  std::vector<member_detail::Fences::Fence> fences;  // new ones, for DirectRules
   StoreEffects store;
 };
 
 namespace member_detail {
-
-using Request = peer::ObjectRequest;
-using Reply = peer::ObjectReply;
 
 class Copying;
 
@@ -150,31 +149,14 @@ struct Context {
   bool ends_drive_loss(const cluster::Placement::Period& clean) const;
   // The log index of the last epoch with an earlier incarnation of this node, or else of the first one that counts.
   std::uint64_t before_start() const;
-  // What every answer says.
-  Reply reply_to(const Request& request, Status status) const {
-    Reply reply;
-    reply.id = request.id;
-    reply.asker = request.asker;
-    reply.vid = request.vid;
-    reply.status = status;
-    reply.strip = request.strip;
-    // Only if it was asked and is answered in one generation. In the next one the asker may be a new process, which has
-    // given the same number to another question.
-    if (request.generation == state.generation(request.vid)) reply.generation = request.generation;
-    return reply;
-  }
+  Reply reply_to(const Request& request, Status status) const { return plain_reply(state, request, status); }
   Reply reply_to(const Request& request, Status status, const std::optional<ObjectInfo>& info) const {
     Reply reply = reply_to(request, status);
     reply.full = full;
     reply.nearly_full = nearly_full;
     reply.needs_room = reserve.needs_room();
     reply.offset = request.offset;
-    if (!info) return reply;
-    reply.exists = info->exists;
-    reply.incomplete = info->incomplete;
-    reply.lossy = info->lossy;
-    reply.version = info->version;
-    reply.base = info->base;
+    if (info) describe_copy(*info, reply);
     return reply;
   }
   // An object that lost its metadata is met by those who look at it unasked: the scrub, a collector. Only the owner can

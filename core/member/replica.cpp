@@ -178,6 +178,32 @@ void Replica::admit_parked() {
   for (auto& [from, request] : waiting.requests) admit(from, std::move(request), member_);
 }
 
+// --- Requests that other shards serve
+
+// Whatever makes `admit` or the server hold back a read or a later write must show here.
+void Replica::describe_rules(bool member, DirectRules& rules) const {
+  rules.held = server_.first_writes();
+  for (const auto& [oid, job] : context_.copying) rules.held.push_back(oid);
+  rules.open = member && context_.reserve.missing() == 0 && context_.store.list_held(rules.held);
+  std::ranges::sort(rules.held);
+  rules.full = context_.full;
+  rules.nearly_full = context_.nearly_full;
+  rules.drives = context_.store.drive_map();
+}
+
+void Replica::on_direct_report(Time now, const DirectReport& report, ReplicaEffects& out) {
+  enter(now, out);
+  context_.throttle.on_foreground(now, report.requests);
+  context_.throttle.on_served(report.time, report.requests);
+  for (const auto& [oid, version] : report.in_the_way) context_.tell_left_pending(oid, version);
+  for (const Oid oid : report.incomplete) {
+    Request read;
+    read.vid = oid.vid();
+    read.oid = oid;
+    context_.tell_owner(0, read);
+  }
+}
+
 // --- Objects that move from disk to disk
 
 void Replica::rebalance(Time now, ReplicaEffects& out) {

@@ -22,6 +22,7 @@
 #include "core/member/context.hpp"
 #include "core/member/copying.hpp"
 #include "core/member/digests.hpp"
+#include "core/member/direct_replica.hpp"
 #include "core/member/server.hpp"
 #include "core/member/surplus.hpp"
 
@@ -38,6 +39,9 @@ class Replica {
   void on_digest_request(Time now, NodeId from, peer::DigestRequest&& request, bool member, ReplicaEffects& out);
   // The store's answers are in out.store.done; call after everything that drove the store.
   void on_store(Time now, ReplicaEffects& out);
+  // What other shards may serve without this replica: fills in all but `admitted` and `fences`.
+  void describe_rules(bool member, DirectRules& rules) const;
+  void on_direct_report(Time now, const DirectReport& report, ReplicaEffects& out);
   // Something that was asked of that disk is under way, and may store an object yet.
   bool works_on(Vid vid) const;
   // Begins to move the next object that is on the wrong disk of this member, unless one is on its way, and reports

@@ -18,17 +18,7 @@ using Step = Served::Step;
 
 namespace {
 
-constexpr std::size_t max_fences = 65536;  // swept beyond this
 constexpr std::size_t max_removed = 1024;
-// Smaller writes are better off in the page cache, which joins them.
-constexpr std::size_t min_uncached_bytes = 256u << 10;
-
-// An owner numbers the writes of its generation one by one. Any other version would make what honest owners write later
-// look like something that is there already.
-bool is_numbered_by_owner(const Request& request) {
-  return request.version.log_index() == request.generation &&
-         request.version.sequence == request.previous.sequence + 1 && request.previous < request.version;
-}
 
 // Of a copy or strip, without padding. A parity has as many as the first strip.
 std::uint32_t blocks_of(const cluster::State& state, ObjectKey key) {
@@ -43,13 +33,6 @@ std::uint32_t blocks_of(const cluster::State& state, ObjectKey key) {
     bytes = at < ranges.size() ? ranges[at].length : 0;
   }
   return (bytes + limits::block_size - 1) / limits::block_size;
-}
-
-bool changes(const Request& request) { return request.op == Request::Op::write || request.op == Request::Op::zero; }
-
-bool is_read_elsewhere(const Context& context, NodeId owner, Oid oid) {
-  const cluster::PoolPlacement& placement = context.placement.of(context.state, oid.vid());
-  return cluster::first_reader(placement.acting(oid, context.redundancy(oid).size()), owner) != context.self;
 }
 
 void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& reply) {
@@ -96,7 +79,7 @@ void Server::start(NodeId from, Request&& request, bool copying) {
   if (op == Op::query && request.blocks) return context_.answer(from, inventory(context_, request));
   if (op == Op::query && !SD_BUG(query_passes_first) && waits_for_first(from, request)) return;
   if (op == Op::query && request.version.round() > 0 && request.version.log_index() <= request.generation)
-    fence(request.oid, request.version.generation);
+    fences_.add(context_.state, context_.out->fences.emplace_back(request.oid, request.version.generation));
   if (changes(request) && !is_numbered_by_owner(request)) {
     context_.answer(from, context_.reply_to(request, Status::invalid));
     return;
@@ -117,12 +100,11 @@ void Server::start(NodeId from, Request&& request, bool copying) {
 
 // Sent before the owner asked anew: it would change what this member has answered.
 bool Server::refused(const Request& request) {
-  const auto fenced = fences_.find(request.oid);
   const auto removed_since = [&](const auto& removal) {
     return removal.first == request.oid && request.version.generation < removal.second;
   };
-  const bool late = (fenced != fences_.end() && request.version.generation < fenced->second) ||
-                    (request.previous == Version{} && std::ranges::any_of(removed_, removed_since));
+  const bool late =
+      fences_.refuses(request) || (request.previous == Version{} && std::ranges::any_of(removed_, removed_since));
   SD_SOMETIMES(late, request_fenced);
   return late && !SD_BUG(ignore_generation);
 }
@@ -134,17 +116,6 @@ bool Server::waits_for_first(NodeId from, Request& request) {
   SD_SOMETIMES(true, request_waits_for_first);
   looking->second.emplace_back(from, std::move(request));
   return true;
-}
-
-// Rounds are rare, and the log index fences the generations before: only objects asked about twice in a generation are
-// remembered.
-void Server::fence(Oid oid, std::uint64_t generation) {
-  if (fences_.size() >= max_fences)
-    std::erase_if(fences_, [&](const auto& entry) {
-      return entry.second >> Version::round_bits != context_.state.generation(entry.first.vid());
-    });
-  auto& fenced = fences_[oid];
-  fenced = std::max(fenced, generation);
 }
 
 void Server::begin(std::uint64_t id, Served& served) {
@@ -224,35 +195,12 @@ void Server::write(std::uint64_t id, Served& served) {
     context_.store.lose(context_.now, id, {r.oid, r.strip}, r.version, blocks, out);
     return;
   }
-  if (r.strip != 0) {
-    prepare(id, r);
-    return;
-  }
-  if (r.op == Request::Op::zero) {
-    const std::uint32_t length = SD_BUG(trim_keeps_data) ? 0 : r.length;
-    context_.store.zero(context_.now, id, r.oid, r.version, r.previous, r.offset, length, out, r.origin, r.trims);
-    return;
-  }
-  SD_ASSERT(r.payload.size() <= 1, "a write carries one slice");
-  Slice data = r.payload.empty() ? Slice{} : std::move(r.payload.front());
-  r.payload.clear();
-  const bool uncached = data.size() >= min_uncached_bytes && is_read_elsewhere(context_, served.from, r.oid);
-  context_.store.write(context_.now, id, r.oid, r.version, r.previous, r.offset, std::move(data), out, r.origin,
-                       uncached, r.trims);
-}
-
-// What is settled already is mentioned once more with each write: the word that it is may have been lost.
-void Server::prepare(std::uint64_t id, Request& r) {
-  const ObjectKey key{r.oid, r.strip};
-  StoreEffects& out = context_.out->store;
-  if (r.settled != Version{})
-    context_.store.settle(context_.now, context_.jobs.insert(member_detail::Ignored{}), key, r.settled, false, out);
-  const Prepare mode = r.op == Request::Op::zero ? Prepare::zero : r.delta ? Prepare::add : Prepare::put;
-  Slice data = r.payload.empty() ? Slice{} : std::move(r.payload.front());
-  r.payload.clear();
-  const std::uint32_t length = mode == Prepare::zero ? r.length : static_cast<std::uint32_t>(data.size());
-  context_.store.prepare(context_.now, id, key, r.version, r.previous, mode, r.offset, length, std::move(data), out,
-                         r.origin, r.trims);
+  // What is settled already is mentioned once more with each write: the word that it is may have been lost.
+  if (r.strip != 0 && r.settled != Version{})
+    context_.store.settle(context_.now, context_.jobs.insert(Ignored{}), {r.oid, r.strip}, r.settled, false, out);
+  StoreCall call = store_call_for(id, r);
+  call.uncached = is_written_uncached(call, context_.self, served.from, context_.state, context_.placement);
+  context_.store.call(context_.now, std::move(call), out);
 }
 
 void Server::remove_strip(std::uint64_t id, Served& served) {
@@ -426,7 +374,7 @@ void Server::answer_fetch(const Request& request, const StoreDone& done, Reply& 
 }
 
 std::string_view Server::check_state() const {
-  if (fences_.size() > max_fences + 1) return "only so many fences are remembered";
+  if (fences_.size() > Fences::max_fences + 1) return "only so many fences are remembered";
   for (const auto& [oid, queued] : looking_)
     for (const auto& [from, request] : queued)
       if (request.oid != oid || !(changes(request) || request.op == Request::Op::query))

@@ -31,10 +31,8 @@ class Server {
  private:
   bool refused(const Request& request);
   bool waits_for_first(NodeId from, Request& request);
-  void fence(Oid oid, std::uint64_t generation);
   void begin(std::uint64_t id, Served& served);
   void write(std::uint64_t id, Served& served);
-  void prepare(std::uint64_t id, Request& request);
   void remove_strip(std::uint64_t id, Served& served);
   bool next_strip(std::uint64_t id, Served& served, StoreDone&& done);
   void on_looked_before_write(std::uint64_t id, Served& served, const StoreDone& done);
@@ -46,8 +44,8 @@ class Server {
   Context& context_;
   // requests behind a first write that is being looked into
   std::map<Oid, std::vector<std::pair<NodeId, Request>>> looking_;
-  std::map<Oid, std::uint64_t> fences_;  // the lowest generation that may still write, where it is not that of the log
-  std::deque<std::pair<Oid, std::uint64_t>> removed_;  // likewise, by removals
+  Fences fences_;
+  std::deque<Fences::Fence> removed_;  // by removals
 };
 
 }  // namespace sd::member_detail

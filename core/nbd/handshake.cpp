@@ -24,7 +24,7 @@ std::string_view text_of(std::span<const std::byte> bytes) {
 }  // namespace
 
 Handshake::Handshake(const SessionOptions& options, Staging& staging, OutQueue& output)
-    : options_(options), staging_(staging), output_(output) {
+    : options_(options), staging_(&staging), output_(&output) {
   BigEndianWriter out(scratch_);
   out.u64(init_magic);
   out.u64(option_magic);
@@ -33,7 +33,7 @@ Handshake::Handshake(const SessionOptions& options, Staging& staging, OutQueue& 
 }
 
 void Handshake::flush_scratch() {
-  output_.append_copy(scratch_);
+  output_->append_copy(scratch_);
   scratch_.clear();
 }
 
@@ -54,9 +54,9 @@ void Handshake::close_misbehaved(std::string_view reason, Effects& effects) {
 }
 
 bool Handshake::on_client_flags(Effects& effects) {
-  if (staging_.size() < 4) return false;
-  const auto flags = BigEndianReader(staging_.readable().first(4)).u32();
-  staging_.consume(4);
+  if (staging_->size() < 4) return false;
+  const auto flags = BigEndianReader(staging_->readable().first(4)).u32();
+  staging_->consume(4);
   if (flags & ~std::uint32_t{handshake_flag::fixed_newstyle | handshake_flag::no_zeroes}) {
     close_misbehaved("unknown client flags", effects);
     return false;
@@ -67,8 +67,8 @@ bool Handshake::on_client_flags(Effects& effects) {
 }
 
 bool Handshake::on_option(Effects& effects) {
-  if (staging_.size() < option_header_size) return false;
-  BigEndianReader in(staging_.readable());
+  if (staging_->size() < option_header_size) return false;
+  BigEndianReader in(staging_->readable());
   const auto magic = in.u64();
   const auto option = static_cast<Option>(in.u32());
   const auto length = in.u32();
@@ -80,13 +80,13 @@ bool Handshake::on_option(Effects& effects) {
     close_misbehaved("an option with too much data", effects);
     return false;
   }
-  if (staging_.size() < option_header_size + length) return false;
+  if (staging_->size() < option_header_size + length) return false;
   if (++options_seen_ > max_options) {
     close_misbehaved("too many options", effects);
     return false;
   }
   const auto data = in.bytes(length);
-  staging_.consume(option_header_size + length);
+  staging_->consume(option_header_size + length);
   pending_option_ = option;
   if (options_.demands_tls && !tls_ && option != Option::starttls && option != Option::abort) {
     if (option == Option::export_name)  // knows no error reply
@@ -154,7 +154,7 @@ void Handshake::on_start_tls(std::span<const std::byte> data, Effects& effects) 
   if (!options_.offers_tls) return refuse_option(OptionReply::error_unsupported, {});
   if (!data.empty()) return refuse_option(OptionReply::error_invalid, "STARTTLS takes no data");
   if (tls_) return refuse_option(OptionReply::error_invalid, "TLS is already active");
-  if (staging_.size() > 0) return close_misbehaved("unexpected data after STARTTLS", effects);
+  if (staging_->size() > 0) return close_misbehaved("unexpected data after STARTTLS", effects);
   send_option_reply(OptionReply::ack, {});
   state_ = State::await_tls;
   effects.start_tls = true;
@@ -234,7 +234,7 @@ void Handshake::on_export_list(std::span<const std::string> names, Effects& effe
 }
 
 void Handshake::ask_for_names(Effects& effects) {
-  if (!more_names_ || state_ != State::await_list || output_.size() > max_handshake_output) return;
+  if (!more_names_ || state_ != State::await_list || output_->size() > max_handshake_output) return;
   more_names_ = false;
   effects.list_exports = effects.list_goes_on = true;
 }

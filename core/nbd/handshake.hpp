@@ -30,6 +30,11 @@ class Handshake {
 
   // Queues the greeting. What the client sends is taken from `staging`.
   Handshake(const SessionOptions& options, Staging& staging, OutQueue& output);
+  // Continues another one with these buffers.
+  Handshake(const Handshake& from, Staging& staging, OutQueue& output) : Handshake(from) {
+    staging_ = &staging;
+    output_ = &output;
+  }
 
   State state() const { return state_; }
   // One option. False when it is incomplete, or an answer of the driver must come first.
@@ -65,8 +70,8 @@ class Handshake {
   void flush_scratch();
 
   SessionOptions options_;
-  Staging& staging_;
-  OutQueue& output_;
+  Staging* staging_;
+  OutQueue* output_;
   State state_ = State::client_flags;
   std::string scratch_;  // headers are built here
   Agreement agreed_;

@@ -81,6 +81,20 @@ Session::Session(const SessionOptions& options, BufferPool& pool, Allowance* all
             "block sizes are powers of two in the order that the standard demands");
 }
 
+Session::Session(Session& from, BufferPool& pool, Allowance* allowance)
+    : options_(from.options_),
+      pool_(pool),
+      allowance_(allowance),
+      output_(pool),
+      staging_(pool, staging_size),
+      handshake_(from.handshake_, staging_, output_),
+      replies_(pool, output_, handshake_.agreement()) {
+  SD_ASSERT(from.state_ == State::handshake, "a session with requests stays where it is");
+  from.output_.move_front(from.output_.size(), output_);
+  if (const std::size_t staged = from.staging_.size(); staged > 0)
+    staging_.commit(from.staging_.take(staging_.writable(staged).data(), staged));
+}
+
 std::span<std::byte> Session::receive_buffer() {
   receiving_payload_ = false;
   if (!may_receive()) return {};

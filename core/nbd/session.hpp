@@ -55,6 +55,8 @@ class Session {
  public:
   // Queues the greeting. `allowance` may be null: nothing is shared.
   Session(const SessionOptions& options, BufferPool& pool, Allowance* allowance = nullptr);
+  // Continues a session that is still in its handshake, with other memory. It takes over the bytes of `from`.
+  Session(Session& from, BufferPool& pool, Allowance* allowance);
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 

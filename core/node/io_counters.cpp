@@ -20,6 +20,7 @@ void IoCounters::on_request(const front::Ticket& ticket, const IoRequest& io) {
 void IoCounters::on_answer(Time now, const front::Ticket& ticket, Status status) {
   const auto at = disks_.find(ticket.disk);
   if (at == disks_.end()) return;
+  ++answers_;
   client::Traffic& t = at->second.traffic;
   const auto taken = static_cast<std::uint64_t>((now - ticket.began) / microseconds(1));
   t.errors += status != Status::ok;
@@ -61,7 +62,8 @@ client::TrafficReport IoCounters::by_disk(Time now, const cluster::State& state)
   return report;
 }
 
-void IoCounters::describe(NodeStatus& s) const {
+void IoCounters::describe(ShardCounts& s) const {
+  s.latencies = latencies_;
   s.reads = reads_;
   s.writes = writes_;
   s.flushes = flushes_;

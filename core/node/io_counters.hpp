@@ -1,9 +1,9 @@
-// What clients have asked of a node since its start, and how long it took: in all, and for each disk that still exists.
+// What clients have asked of a shard since its start, and how long it took: in all, and for each VDI that still exists.
 #pragma once
 #include <map>
 
 #include "core/front/front.hpp"
-#include "core/node/metrics.hpp"
+#include "core/node/shards/summary.hpp"
 
 namespace sd {
 
@@ -13,8 +13,8 @@ class IoCounters {
   void on_answer(Time now, const front::Ticket& ticket, Status status);
   void forget_deleted(const cluster::State& state);  // some of them; after each change of the state
 
-  void describe(NodeStatus& status) const;  // fills in the sums
-  const NodeMetrics::Requests& latencies() const { return latencies_; }
+  void describe(ShardCounts& counts) const;  // fills in the sums
+  std::uint64_t answers() const { return answers_; }
   client::TrafficReport by_disk(Time now, const cluster::State& state) const;
 
  private:
@@ -22,7 +22,7 @@ class IoCounters {
     Vid vid = 0;
     client::Traffic traffic;
   };
-  std::uint64_t reads_ = 0, writes_ = 0, flushes_ = 0, read_bytes_ = 0, write_bytes_ = 0;
+  std::uint64_t reads_ = 0, writes_ = 0, flushes_ = 0, read_bytes_ = 0, write_bytes_ = 0, answers_ = 0;
   NodeMetrics::Requests latencies_;
   std::map<std::uint64_t, Disk> disks_;  // by cluster::Vdi::known_as
   std::uint64_t next_checked_ = 0;

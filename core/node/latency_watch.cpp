@@ -179,7 +179,7 @@ void LatencyWatch::judge(Time now, Kind kind, const Sample& sample) {
     Time& fastest = target.id == self_ ? local : fastest_remote;
     fastest = std::min(fastest, latency_of(target));
   }
-  const bool light_load = remote_bytes_[0] + remote_bytes_[1] < light_load_bytes;
+  const bool light_load = remote_bytes() + bytes_of_other_shards_ < light_load_bytes;
   if (kind == writes && local != never && like_this_node > 2)
     all_remote_.add(fastest_remote, local, light_load ? floor_under_light_load : floor_against_local);
 

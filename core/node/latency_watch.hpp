@@ -39,6 +39,9 @@ class LatencyWatch {
   std::vector<ReplicaLatency> replicas() const;
   // The latency of remote writes, if all are far slower than this node's own drive; else 0.
   Time all_remote_slow() const { return all_remote_.slow ? all_remote_.late_latency : 0; }
+  // Lately read from or written to other nodes. All shards of a node load the same link.
+  std::uint64_t remote_bytes() const { return remote_bytes_[0] + remote_bytes_[1]; }
+  void set_bytes_of_other_shards(std::uint64_t bytes) { bytes_of_other_shards_ = bytes; }
 
  private:
   enum Kind : std::uint8_t { reads, writes, flushes, queries, kinds };
@@ -93,6 +96,7 @@ class LatencyWatch {
   std::array<std::array<NodeId, 2>, kinds> recent_ = {};  // the last two remote replicas sampled, newest first
   boost::container::flat_map<NodeId, Record> records_;
   Tally all_remote_;
+  std::uint64_t bytes_of_other_shards_ = 0;
   std::array<std::uint64_t, 2> remote_bytes_ = {};  // read or written in this window, and in the one before
 };
 

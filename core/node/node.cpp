@@ -8,8 +8,7 @@ namespace sd {
 
 namespace {
 
-constexpr std::size_t recovery_budget = 16;  // objects of one disk peered at once by the sweep
-constexpr Time housekeeping = milliseconds(100);
+constexpr Time housekeeping = VdiShard::housekeeping_interval;
 constexpr Time place_interval = seconds(1);  // between two looks at who has not introduced itself
 
 control::Options control_options(const NodeOptions& options) {
@@ -31,6 +30,7 @@ control::Options control_options(const NodeOptions& options) {
   c.snapshot_threshold = options.limits.snapshot_threshold;
   c.snapshot_entries = options.limits.snapshot_entries;
   c.levels = options.levels;
+  c.publishes = options.shards > 1;
   return c;
 }
 
@@ -38,9 +38,9 @@ control::Options control_options(const NodeOptions& options) {
 
 // visit(&Effects::LIST) for each of the lists.
 static void each_list(auto visit) {
-  [&](auto... lists) { (visit(lists), ...); }(&Effects::disk, &Effects::orders, &Effects::attach, &Effects::detach,
-                                              &Effects::dial, &Effects::output, &Effects::close, &Effects::resume,
-                                              &Effects::secure, &Effects::keys, &Effects::ended_keys, &Effects::log);
+  [&](auto... lists) { (visit(lists), ...); }(&Effects::disk, &Effects::attach, &Effects::detach, &Effects::dial,
+                                              &Effects::output, &Effects::close, &Effects::resume, &Effects::secure,
+                                              &Effects::keys, &Effects::ended_keys, &Effects::log);
 }
 
 void Effects::clear() {
@@ -63,8 +63,8 @@ Node::Impl::Impl(NodeOptions options_, BufferPool& pool_, std::uint64_t seed)
       rng(seed),
       identity(drawn_since_boot(Random(~seed).next(), options.boot), options.security.node, options.levels),
       places(options.max_streams),
-      peers(*this, streams, identity, control, outbox, pool_, options.address, options.data_address, options.send_ahead,
-            options.lease, options.security.takes_plain, options.levels),
+      peers(*this, router, streams, identity, control, outbox, pool_, options.address, options.data_address,
+            options.send_ahead, options.lease, options.security.takes_plain, options.levels),
       control(control_options(options), identity, purge, peers.links(), outbox),
       storage(options, identity, control.state(), pool_, rng, replica_fx.store) {}
 
@@ -95,24 +95,9 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   const std::uint64_t log_seed = rng.next();
   store = &storage.open(now, fx);
   replica = std::make_unique<Replica>(identity.id(), pool, *store, state, placement);
-  const replication::Limits limits{options.limits.known_objects,
-                                   options.limits.writes_per_object,
-                                   options.baseline_objects,
-                                   options.baseline_every,
-                                   options.limits.forwarded_kb << 10,
-                                   options.trim_delay,
-                                   options.remembered_writes,
-                                   milliseconds(options.limits.idle_ms),
-                                   milliseconds(options.limits.attached_idle_ms)};
-  if (options.cache_bytes > 0)
-    cache = options.cache_in_file ? std::make_unique<BlockCache>(options.cache_bytes, pool)
-                                  : std::make_unique<BlockCache>(options.cache_bytes);
-  gateway =
-      std::make_unique<Gateway>(identity.id(), identity.incarnation(), pool, state, placement, limits, cache.get());
+  vdis.open(identity.id(), identity.incarnation());
+  workers.tell_all(shard_message::Start{identity.id(), identity.incarnation()});
   owner_policy = std::make_unique<OwnerPolicy>(identity.id(), state, options.follow_delay);
-  throttle = std::make_unique<qos::Throttle>(identity.incarnation(), state);
-  permits = std::make_unique<qos::Permits>(identity.id(), state, [this](Vid vid) { return gateway->is_released(vid); });
-  shares = std::make_unique<qos::FairShare>(identity.id(), state, options.fair_shares);
   chores.emplace(Chores::Parts{identity.id(), state, placement, *store, *replica, replica_fx, purge, pool},
                  options.scrub_rate, options.scrub_every);
   control.open(now, pool, log_seed);
@@ -153,7 +138,7 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
   } else if (owner == DriveTrial::disk_tag) {
     drive_trial.on_disk(now, done, replica_fx.store.disk);
   } else if (owner == CacheFile::disk_tag) {
-    cache->file()->on_disk(std::move(done));
+    vdis.on_cache_disk(std::move(done));
   } else if (store) {
     store->on_disk(now, std::move(done), replica_fx.store);
   }
@@ -163,10 +148,9 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
 
 Time Node::Impl::next_deadline() const {
   if (phase < Phase::opening || phase == Phase::stopped) return never;
-  Time next =
-      std::min({control.next_deadline(), store->next_deadline(), replica->next_deadline(), gateway->next_deadline(),
-                permits->next_deadline(), fronts.clients.next_deadline(), due.housekeeping});
-  if (serving) next = std::min(next, control.lease().until());
+  Time next = std::min({control.next_deadline(), store->next_deadline(), replica->next_deadline(), vdis.next_deadline(),
+                        fronts.clients.next_deadline(), due.housekeeping});
+  if (serving()) next = std::min(next, control.lease().until());
   return std::min({next, control.exit_at(), due.next_phase});
 }
 
@@ -175,8 +159,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   control.tick_log(now);
   store->tick(now, replica_fx.store);
   replica->tick(now, replica_fx);
-  gateway->tick(now, gateway_fx);
-  tick_qos(now);
+  vdis.tick();
   if (phase == Phase::opening) {
     due.housekeeping = now + housekeeping;
     return;
@@ -188,16 +171,14 @@ void Node::Impl::tick(Time now, Effects& fx) {
   close_strangers(now, fx);
   control.tick(now);
   take_control_effects(now, fx);
-  fronts.nbd.tick(now, fx);
-  fronts.guests.tick(now, fx);
-  fronts.locks.tick(now);
+  vdis.tick_fronts(fx);
   fronts.clients.tick(now, fx);
   peers.drop_stuck(now, fx);
   if (options.detours) peers.watch_links(now, fx);
+  peers.check_shard_links(fx);
   control.tell_refusals(now);
   storage.tick(now, fx);
   if (storage.use_noted(now)) replica->on_state(now, control.is_member(), replica_fx);
-  if (cache && cache->file()) cache->file()->tick(now);
   if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
   if (auto marks = storage.new_marks(now, false)) control.propose_untracked(now, std::move(*marks));
@@ -219,24 +200,21 @@ void Node::Impl::close_strangers(Time now, Effects& fx) {
 }
 
 void Node::Impl::tell_missing_leader(Time now, Effects& fx) {
-  if (!control.misses_leader(now) || serving) return;
+  if (!control.misses_leader(now) || serving()) return;
   log(fx, LogLine::Level::warning, "not serving: " + trouble_at(now));
   control.log_no_leader();
 }
 
 void Node::Impl::work_in_background(Time now) {
   const cluster::State& state = control.state();
-  const bool recovers = serving && !state.recovery_off;
-  if (recovers && state.level < ranges_level && state.epochs.size() >= 2 &&
-      gateway->recover(now, recovery_budget, control.adopts(), gateway_fx))
+  const bool recovers = serving() && !state.recovery_off;
+  if (recovers && state.level < ranges_level && state.epochs.size() >= 2 && vdis.recover(control.adopts()))
     control.report_clean();
   direct_recovery(now);
-  gateway->drive_scans(now, gateway_fx);
-  if (recovers) gateway->tidy(now, recovery_budget, gateway_fx);
-  gateway->end_idle_volumes(now, [&](Vid vid) { return owner_policy->is_used(*state.find(vid)); }, gateway_fx);
+  vdis.work_in_background();
   // A sidelined node is in no acting set, but its copies are kept for its return.
-  chores->tick(now, control.ticker().wall_s(now), control.is_member(), serving && !sidelined());
-  if (auto mark = serving ? chores->scrub_mark(now, false) : std::nullopt) control.propose_untracked(now, *mark);
+  chores->tick(now, control.ticker().wall_s(now), control.is_member(), serving() && !sidelined());
+  if (auto mark = serving() ? chores->scrub_mark(now, false) : std::nullopt) control.propose_untracked(now, *mark);
 }
 
 // --- Stop
@@ -253,9 +231,8 @@ void Node::Impl::stop(Time now, Effects& fx) {
   due.leave = now + seconds(2);
   last_scrub_mark = chores->scrub_mark(now, true);
   if (last_scrub_mark) control.propose_untracked(now, *last_scrub_mark);
-  fronts.locks.stop(now);
-  fronts.nbd.stop(now, fx);
-  fronts.guests.stop(now, fx);
+  vdis.stop(fx);
+  workers.tell_all(shard_message::Stop{});
   fronts.clients.stop(now, fx);
   advance_stop(now);
 }
@@ -282,7 +259,13 @@ void Node::Impl::advance_stop(Time now) {
   if (phase == Phase::running && now >= control.exit_at()) begin_flush(now);
   if (phase == Phase::leaving && due.leave != never) {
     // Leaving ends the unnamed locks that are not reserved by then, and hides which holders disconnected in order.
-    if (now < due.leave && control.is_member() && (!fronts.locks.settled() || awaits_scrub_mark())) return;
+    if (!quits_serving && now < due.leave && control.is_member() &&
+        (!vdis.locks.settled() || !workers.may_leave() || awaits_scrub_mark()))
+      return;
+    // Its VDIs get new owners without a wait for its lease.
+    quits_serving = true;
+    publish(now);
+    if (workers.may_serve(now)) return;
     due.leave = never;
     if (auto marks = storage.new_marks(now, true)) control.propose_untracked(now, std::move(*marks));
     control.leave();
@@ -297,7 +280,9 @@ void Node::Impl::advance_stop(Time now) {
 // --- The driver's view
 
 Node::Node(NodeOptions options, BufferPool& pool, std::uint64_t random_seed)
-    : impl_(std::make_unique<Impl>(std::move(options), pool, random_seed)) {}
+    : impl_(std::make_unique<Impl>(std::move(options), pool, random_seed)) {
+  vdi_shard_ = &impl_->vdis;
+}
 Node::~Node() = default;
 
 void Node::start(Time now, Effects& effects) {
@@ -314,25 +299,22 @@ void Node::tick(Time now, Effects& effects) {
 
 Time Node::next_deadline() const { return impl_->next_deadline(); }
 
-void Node::on_disk(Time now, DiskDone&& done, Effects& effects) {
+void Node::on_disk(Time now, std::span<DiskDone> results, Effects& effects) {
   impl_->begin(now, effects);
-  impl_->on_disk(now, std::move(done), effects);
-  impl_->settle(now, effects);
-}
-
-void Node::on_reports(Time now, std::span<LoopReport> reports, Effects& effects) {
-  if (stopped()) return;
-  impl_->begin(now, effects);
-  for (LoopReport& report : reports) impl_->store->on_report(std::move(report), impl_->replica_fx.store);
-  impl_->settle(now, effects);
+  for (DiskDone& done : results) {
+    // Only successful reads of a running node's stores are settled together: others may change what the next one means.
+    const bool is_plain = done.kind == DiskOp::Kind::read && done.status == Status::ok &&
+                          done.tag >> 56 == store_disk_tag >> 56 && impl_->phase == Impl::Phase::running;
+    const bool settles = !is_plain || &done == &results.back();
+    impl_->on_disk(now, std::move(done), effects);
+    if (settles) impl_->settle(now, effects);
+  }
 }
 
 void Node::set_wall_clock(Time now, Time since_1970) { impl_->control.ticker().set_wall_clock(now, since_1970); }
 
-bool Node::has_quiet_guests() const { return impl_->shares && impl_->shares->is_pacing(); }
-
 Tenure Node::tenure() const {
-  const bool holds = impl_->gateway && impl_->control.may_serve(impl_->now_);
+  const bool holds = impl_->vdis.is_open() && impl_->control.may_serve(impl_->now_);
   return {holds ? impl_->control.lease().until() : 0, impl_->removed_at};
 }
 
@@ -373,7 +355,7 @@ StreamId Node::on_accept(Time now, Service service, Effects& effects, const Endp
   if (n.phase == Impl::Phase::stopped) return 0;
   if (service == Service::nbd && n.phase > Impl::Phase::running) return 0;  // it stops: clients go elsewhere
   StreamHandler& handler = service == Service::peer  ? static_cast<StreamHandler&>(n.peers)
-                           : service == Service::nbd ? static_cast<StreamHandler&>(n.fronts.nbd)
+                           : service == Service::nbd ? static_cast<StreamHandler&>(n.vdis.nbd)
                                                      : n.fronts.clients;
   StreamId evicted = 0;
   std::string why;
@@ -414,9 +396,9 @@ std::span<std::byte> Node::receive_buffer(StreamId stream) {
 bool Node::on_received(Time now, StreamId stream, std::size_t bytes, Effects& effects) {
   StreamHandler* handler = impl_->streams.find(stream);
   if (!handler) return false;
-  const bool served = impl_->serving;
+  const bool served = impl_->serving();
   impl_->begin(now, effects);
-  if (!handler->on_received(now, stream, bytes, effects) && impl_->serving == served) return false;
+  if (!handler->on_received(now, stream, bytes, effects) && impl_->serving() == served) return false;
   impl_->settle(now, effects);
   return true;
 }
@@ -435,27 +417,49 @@ bool Node::on_drained(Time now, StreamId stream, Effects& effects) {
   return true;
 }
 
+void Node::Impl::on_closed(Time now, StreamId stream, StreamHandler* handler, Effects& fx) {
+  proved.erase(stream);
+  if (handler) handler->on_closed(now, stream, fx);
+  places.remove(stream);
+  streams.erase(stream);
+}
+
 void Node::on_closed(Time now, StreamId stream, Effects& effects, bool in_order) {
   impl_->begin(now, effects);
-  impl_->proved.erase(stream);
   StreamHandler* handler = impl_->streams.find(stream);
   if (in_order) impl_->peers.on_ended(stream);
-  if (handler) handler->on_closed(now, stream, effects);
-  impl_->places.remove(stream);
-  if (!handler) return;
-  impl_->streams.erase(stream);
+  impl_->on_closed(now, stream, handler, effects);
+  if (handler) impl_->settle(now, effects);
+}
+
+StreamId Node::on_guest(Time now, const std::string& socket, vhost::Link& link, Effects& effects) {
+  Impl& n = *impl_;
+  if (n.phase != Impl::Phase::running) return 0;
+  n.begin(now, effects);
+  StreamId stream = n.streams.add(n.vdis.guests);
+  if (n.vdis.guests.accept(now, stream, socket, link, effects))
+    n.proved.insert(stream);  // by the permissions of its socket
+  else
+    n.streams.erase(std::exchange(stream, 0));
+  n.settle(now, effects);
+  return stream;
+}
+
+void Node::poll_guests(Time now, Effects& effects) {
+  impl_->begin(now, effects);
+  impl_->vdis.guests.poll(now, effects);
   impl_->settle(now, effects);
 }
 
 void Node::on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, Effects& effects) {
-  if (impl_->streams.find(stream) != &impl_->fronts.nbd) return;
+  if (impl_->streams.find(stream) != &impl_->vdis.nbd) return;
   impl_->begin(now, effects);
-  impl_->fronts.nbd.on_hung_up(now, stream, std::move(rest), effects);
+  impl_->vdis.nbd.on_hung_up(now, stream, std::move(rest), effects);
   impl_->settle(now, effects);
 }
 
 void Node::stop(Time now, Effects& effects) {
-  impl_->now_ = now;
+  impl_->begin(now, effects);
   impl_->stop(now, effects);
   impl_->settle(now, effects);
 }

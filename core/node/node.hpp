@@ -1,5 +1,5 @@
 // One sheep: every machine composed, and the whole of what a driver sees. The simulator and the production runtime
-// drive this class, its store loops (core/drives/store_loop.hpp), and nothing else.
+// drive this class, its other shards (shards/worker.hpp), and nothing else.
 //
 // The driver owns time, byte streams and disks:
 // - Streams: the driver accepts connections on three services and dials where `Effects::dial` says; each connection is
@@ -15,8 +15,8 @@
 // - Ends: nodes tell by how a connection ends whether the process that dialled it is over. So a driver resets those
 //   that it has dialled when the node closes them; only a process that is over ends them in order.
 // - Disks: perform `Effects::disk` under the contract of core/file_io/disk.hpp, hand each result to `on_disk`.
-// - Loops: with NodeOptions::loops above 1, give `Effects::orders` to the StoreLoop that each names, and their reports
-//   to `on_reports`. The operations of stores then come from those loops, and their results go there.
+// - Shards: the Node is shard 0. Carry what each shard has in its `outbox` to the others: see shards/messages.hpp. Each
+//   has its own streams, disk operations and deadline.
 // - Time: call `tick` at `next_deadline()` or soon after; earlier or spurious calls are harmless.
 // Every call appends to the Effects it is given; perform them, in the order disk, keys, dial, output, close, resume,
 // before or after the next call as you like. Calls never block and never throw; nothing is re-entrant.
@@ -38,20 +38,21 @@
 #include "core/base/tenure.hpp"
 #include "core/base/time.hpp"
 #include "core/cluster/state.hpp"
-#include "core/drives/loop_messages.hpp"
 #include "core/file_io/disk.hpp"
 #include "core/peer/message.hpp"
+#include "core/store/store.hpp"
 #include "core/vhost/system.hpp"
 
 namespace sd {
 
 struct NodeMetrics;
+struct ShardMessage;
+struct ShardOutbox;
 
 enum class Service : std::uint8_t { peer, nbd, client };
 
 struct Effects : StreamEffects {
   std::vector<DiskOp> disk;
-  std::vector<LoopOrder> orders;
   // Open this directory as that disk, and say on_attached.
   struct Attach {
     std::uint8_t number = 0;
@@ -123,8 +124,10 @@ struct NodeOptions {
   bool forget_disks = false;       // one that is missing may have held the only copy of something: so be it
   bool take_back_disks = false;    // those that the node has gone on without, if the cluster still misses them
   bool rebuild_directory = false;  // if it holds no node, take the identity from the labels of `disks`
-  std::uint16_t loops = 1;         // 1 to 256: the node's own, and those that its stores are dealt out to
-  Endpoint address;                // advertised client endpoint; the peer port is one above
+  ShardIndex shards = 1;           // that serve VDIs and drives, at most max_shards
+  // At most so many more shards run only stores: the file stores of data drives, or all stores if `shards` is 1.
+  std::uint8_t store_loops = 0;
+  Endpoint address;  // advertised client endpoint; the peer port is one above
   // Where this node takes datagrams; port 0: nowhere. With nodes that do so too it speaks about objects on sessions
   // there (core/datagram; each is a stream of Service::peer) while they stand, and over TCP otherwise.
   Endpoint data_address;
@@ -186,23 +189,63 @@ struct NodeOptions {
   Levels levels;
 };
 
-class Node {
+class VdiShard;
+
+// What one thread of a node runs.
+class Shard {
+ public:
+  virtual ~Shard() = default;
+
+  virtual void tick(Time now, Effects& effects) = 0;
+  virtual Time next_deadline() const = 0;
+  virtual void on_disk(Time now, std::span<DiskDone> results, Effects& effects) = 0;
+  virtual ShardOutbox& outbox() = 0;
+  virtual void on_messages(Time now, ShardIndex from, std::vector<ShardMessage>& batch, Effects& effects) = 0;
+
+  virtual void on_secured(Time now, StreamId stream, const access::Principal& who, Effects& effects) = 0;
+  virtual std::span<std::byte> receive_buffer(StreamId stream) = 0;
+  // False, here and from `on_drained`: no machine was reached, so there are no effects and no new deadline.
+  virtual bool on_received(Time now, StreamId stream, std::size_t bytes, Effects& effects) = 0;
+  virtual OutQueue* output(StreamId stream) = 0;  // nullptr once the node has closed it
+  virtual bool on_drained(Time now, StreamId stream, Effects& effects) = 0;
+  // By the other side or by an error; forgets the stream. `in_order`: the other side has ended it, and not reset it.
+  virtual void on_closed(Time now, StreamId stream, Effects& effects, bool in_order = false) = 0;
+
+  // An NBD client has stopped sending. `rest` is all that was not yet received; do not read the stream any more. Say it
+  // before any of those bytes are delivered: the node drops them unless they end in order. It then closes the stream.
+  virtual void on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, Effects& effects) = 0;
+
+  // A vhost-user front end connected to that socket. 0: refused. Otherwise it is a stream without output, and `link`
+  // must live until `on_closed`.
+  virtual StreamId on_guest(Time now, const std::string& socket, vhost::Link& link, Effects& effects) = 0;
+  virtual void poll_guests(Time now, Effects& effects) = 0;
+  // Guests submit requests through shared memory, and do not kick while `polls_guests`. Call `poll_guests` when they
+  // have work, and sleep only after `let_guests_sleep` has returned true.
+  void on_kick(StreamId stream, std::uint32_t queue);
+  bool polls_guests() const;
+  bool guests_have_work() const;
+  bool let_guests_sleep();
+  // A guest with a short queue is active beside others. The driver should then look for new requests more often.
+  bool has_quiet_guests() const;
+
+ protected:
+  friend class NodeInvariants;
+  VdiShard* vdi_shard_ = nullptr;
+};
+
+class Node final : public Shard {
  public:
   // The pool must outlive the node. `random_seed` decides everything random in this incarnation.
   Node(NodeOptions options, BufferPool& pool, std::uint64_t random_seed);
-  ~Node();
+  ~Node() override;
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
 
   void start(Time now, Effects& effects);  // once, first
-  void tick(Time now, Effects& effects);
-  Time next_deadline() const;
   // Call it before the start and about once a second. Without it no times are recorded, and nothing runs on a schedule.
   void set_wall_clock(Time now, Time since_1970);
   // This node runs mirror transfers and backups. Two nodes may briefly both believe so.
   bool runs_jobs() const;
-  void on_disk(Time now, DiskDone&& done, Effects& effects);
-  void on_reports(Time now, std::span<LoopReport> reports, Effects& effects);
   // This drive has an extent store. Say it before the start, or before on_attached. The store counts its own space, so
   // pass the drive's size to set_space as both `free_bytes` and `total_bytes`. Say it again when the drive has grown.
   void use_extents(std::uint8_t disk, ExtentDrive sizes);
@@ -217,35 +260,26 @@ class Node {
 
   // 0: refused, too many; close it. `from`: where it comes from; nothing, or loopback: from this machine.
   StreamId on_accept(Time now, Service service, Effects& effects, const Endpoint& from = {});
-  void on_secured(Time now, StreamId stream, const access::Principal& who, Effects& effects);
   // Of a connection with another node; null: nobody has proved anything there, or it has ended.
   const access::Principal* other_end(StreamId stream) const;
   bool takes_plain() const;  // from other nodes
   void on_dialed(Time now, StreamId stream, DialResult result, Effects& effects);
-  std::span<std::byte> receive_buffer(StreamId stream);
-  // False, here and from `on_drained`: no machine was reached, so there are no effects and no new deadline.
-  bool on_received(Time now, StreamId stream, std::size_t bytes, Effects& effects);
-  OutQueue* output(StreamId stream);  // nullptr once the node has closed it
-  bool on_drained(Time now, StreamId stream, Effects& effects);
-  // By the other side or by an error; forgets the stream. `in_order`: the other side has ended it, and not reset it.
-  void on_closed(Time now, StreamId stream, Effects& effects, bool in_order = false);
 
-  // An NBD client has stopped sending. `rest` is all that was not yet received; do not read the stream any more. Say it
-  // before any of those bytes are delivered: the node drops them unless they end in order. It then closes the stream.
-  void on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, Effects& effects);
-
-  // A vhost-user front end connected to that socket. 0: refused. Otherwise it is a stream without output, and `link`
-  // must live until `on_closed`.
-  StreamId on_guest(Time now, const std::string& socket, vhost::Link& link, Effects& effects);
-  // Guests submit requests through shared memory, and do not kick while `polls_guests`. Call `poll_guests` when they
-  // have work, and sleep only after `let_guests_sleep` has returned true.
-  void on_kick(StreamId stream, std::uint32_t queue);
-  bool polls_guests() const;
-  bool guests_have_work() const;
-  void poll_guests(Time now, Effects& effects);
-  bool let_guests_sleep();
-  // A guest with a short queue is active beside others. The driver should then look for new requests more often.
-  bool has_quiet_guests() const;
+  void tick(Time now, Effects& effects) override;
+  Time next_deadline() const override;
+  void on_disk(Time now, std::span<DiskDone> results, Effects& effects) override;
+  void on_disk(Time now, DiskDone&& done, Effects& effects) { on_disk(now, {&done, 1}, effects); }
+  ShardOutbox& outbox() override;
+  void on_messages(Time now, ShardIndex from, std::vector<ShardMessage>& batch, Effects& effects) override;
+  void on_secured(Time now, StreamId stream, const access::Principal& who, Effects& effects) override;
+  std::span<std::byte> receive_buffer(StreamId stream) override;
+  bool on_received(Time now, StreamId stream, std::size_t bytes, Effects& effects) override;
+  OutQueue* output(StreamId stream) override;
+  bool on_drained(Time now, StreamId stream, Effects& effects) override;
+  void on_closed(Time now, StreamId stream, Effects& effects, bool in_order = false) override;
+  void on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, Effects& effects) override;
+  StreamId on_guest(Time now, const std::string& socket, vhost::Link& link, Effects& effects) override;
+  void poll_guests(Time now, Effects& effects) override;
 
   // What an operator should know of this node's keys, in sentences; they are shown by `cluster check`.
   void set_key_findings(std::vector<std::string> findings);

@@ -8,40 +8,13 @@
 
 namespace sd {
 
-namespace {
-
-nbd::SessionOptions nbd_options(const NodeOptions& options) {
-  nbd::SessionOptions n;
-  n.preferred_block = options.nbd_preferred_block;
-  n.offers_tls = options.security.nbd_tls;
-  n.demands_tls = options.security.nbd_tls && !options.security.nbd_plain;
-  return n;
-}
-
-}  // namespace
-
-Node::Impl::Fronts::Fronts(Impl& node)
-    : node_(node),
-      nbd(*this, locks, node.pool, nbd_options(node.options), node.options.nbd_memory, node.options.nbd_patience),
-      guests(*this, locks, node.pool, node.options.vhost_sockets, node.options.nbd_memory / 2),
-      clients(*this, node.pool, node.options.client_memory) {}
-
-void Node::Impl::Fronts::on_done(Time now, IoDone&& done, Effects& fx) {
-  const auto ticket = tickets_.take(done.ticket);
-  SD_ASSERT(ticket, "a request is answered once");
-  counters.on_answer(now, *ticket, done.status);
-  if (ticket->front)
-    ticket->front->on_io(now, *ticket, std::move(done), fx);
-  else
-    node_.chores->on_compared(done);
-}
+Node::Impl::Fronts::Fronts(Impl& node) : node_(node), clients(*this, node.pool, node.options.client_memory) {}
 
 void Node::Impl::Fronts::on_removed(Time now, Effects& fx) {
   if (SD_BUG(keep_clients_when_removed)) return;
-  nbd.on_removed(now, fx);
-  guests.on_removed(fx);
+  node_.vdis.on_removed(fx);
   clients.on_removed();
-  abandon(clients, 0);
+  node_.vdis.abandon(clients, 0);
   node_.removed_at = now;
 }
 
@@ -53,20 +26,38 @@ std::uint64_t Node::Impl::Fronts::io(client::IoRequest request) {
   if (node_.phase != Phase::running) return 0;
   IoRequest io = front::ClientFront::io_of(std::move(request));
   if (const auto* vdi = node_.control.state().find(io.vid)) io.created_index = vdi->known_as;
-  return submit({&clients, 0, 0, io.kind, io.offset, static_cast<std::uint32_t>(io.length)}, std::move(io));
+  node_.submit(++node_.last_ticket, std::move(io));
+  return node_.last_ticket;
+}
+
+void Node::Impl::Fronts::drop_throttled(std::uint64_t ticket) {
+  node_.vdis.drop_throttled(clients, ticket);
+  node_.workers.tell_all(shard_message::DropThrottled{ticket});
 }
 
 client::CacheHitList Node::Impl::Fronts::cache_hits() const {
   client::CacheHitList list;
-  if (!node_.gateway) return list;
-  for (const auto& [vid, hits] : node_.gateway->cache_hits())
+  if (!node_.vdis.is_open()) return list;
+  auto all = node_.vdis.gateway().cache_hits();
+  for (const ShardSummary& each : node_.workers.summaries()) all.insert(each.cache_hits.begin(), each.cache_hits.end());
+  for (const auto& [vid, hits] : all)
     if (const cluster::Vdi* vdi = state().find(vid); vdi && list.disks.size() < wire::max_elements)
       list.disks.push_back({vdi->full_name(), hits.read, hits.hit});
   return list;
 }
 
+client::TrafficReport Node::Impl::Fronts::traffic() const {
+  client::TrafficReport report = node_.vdis.counters().by_disk(node_.now_, state());
+  for (const ShardSummary& each : node_.workers.summaries())
+    if (each.traffic) report.disks.insert(report.disks.end(), each.traffic->disks.begin(), each.traffic->disks.end());
+  if (report.disks.size() > wire::max_elements) report.disks.resize(wire::max_elements);
+  return report;
+}
+
 void Node::Impl::Fronts::empty_cache() {
-  if (node_.cache) node_.cache->remove_all();
+  if (!node_.vdis.is_open()) return;
+  node_.vdis.empty_cache();
+  node_.workers.tell_all(shard_message::EmptyCache{});
 }
 
 std::uint16_t Node::Impl::Fronts::vnodes_by_size() const {
@@ -76,13 +67,31 @@ std::uint16_t Node::Impl::Fronts::vnodes_by_size() const {
 
 std::vector<client::DiskUser> Node::Impl::Fronts::disk_users() const {
   std::vector<client::DiskUser> users;
-  for (const front::NbdFront::Attachment& one : nbd.attachments()) {
-    const Endpoint* from = node_.places.origin(one.stream);
-    users.push_back({one.stream, one.disk, from ? address_text(*from) : "", one.exclusive,
-                     static_cast<std::uint64_t>((node_.now_ - std::min(node_.now_, one.since)) / seconds(1))});
-  }
-  guests.list_users(node_.now_, users);
+  node_.each_clients(
+      [&](const ShardClients& each) { users.insert(users.end(), each.users.begin(), each.users.end()); });
+  for (client::DiskUser& user : users)
+    if (const Endpoint* from = node_.places.origin(user.id)) user.address = address_text(*from);
   return users;
+}
+
+access::Principal Node::Impl::Fronts::principal_of(const client::DiskUser& user) const {
+  for (const ShardSummary& each : node_.workers.summaries())
+    if (const auto at = each.clients.principals.find(user.id); at != each.clients.principals.end()) return at->second;
+  return node_.vdis.nbd.principal_of(user.id);
+}
+
+std::string Node::Impl::Fronts::check_socket(const std::string& name) {
+  if (socket_status(name).listening) return {};  // its removal is pending
+  const auto usable = node_.vdis.guests.sockets().check(name);
+  return usable ? std::string() : usable.error();
+}
+
+client::SocketStatus Node::Impl::Fronts::socket_status(const std::string& name) {
+  front::VhostSockets& sockets = node_.vdis.guests.sockets();
+  if (const auto* socket = sockets.find(name)) return node_.vdis.status_of(*socket);
+  for (const ShardSummary& each : node_.workers.summaries())
+    if (const auto at = each.clients.sockets.find(name); at != each.clients.sockets.end()) return at->second;
+  return {sockets.path_of(name), false, 0, "the node is not serving yet"};
 }
 
 client::UsageReport Node::Impl::Fronts::stored_objects() const {
@@ -103,26 +112,11 @@ bool Node::Impl::Fronts::is_current(Time since) {
   return false;
 }
 
-bool Node::Impl::Fronts::knows_disks(Time since) {
-  if (!node_.control.running() || !node_.control.is_member() || !node_.control.lease().holds(node_.now_)) return false;
-  return is_current(since);
-}
-
-std::uint64_t Node::Impl::Fronts::submit(const front::Ticket& ticket, IoRequest&& io) {
-  front::Ticket mine = ticket;
-  mine.began = node_.now_;
-  mine.disk = io.created_index;
-  counters.on_request(mine, io);
-  if (ticket.front && (io.kind == IoRequest::Kind::read || io.is_change())) node_.report_first_use(io);
-  const std::uint64_t number = tickets_.insert(std::move(mine));
-  node_.admit(node_.now_, number, std::move(io));
-  return number;
-}
-
-void Node::Impl::Fronts::abandon(const front::Front& front, StreamId stream) {
-  tickets_.each([&](std::uint64_t number, const front::Ticket& ticket) {
-    if (ticket.front == &front && ticket.stream == stream) node_.abandon(node_.now_, ticket.disk, number);
-  });
+bool Node::Impl::knows_disks(Time since) {
+  if (!control.running() || !control.is_member() || !control.lease().holds(now_) || !fronts.is_current(since))
+    return false;
+  current_as_of = std::max(current_as_of, since);
+  return true;
 }
 
 std::string Node::Impl::Fronts::dismiss_drive(const std::string& name) {

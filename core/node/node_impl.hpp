@@ -2,44 +2,36 @@
 //   node.cpp        life, time, and the driver's calls
 //   node_route.cpp  carries effects from machine to machine, and messages to whom they concern
 //   node_status.cpp what operators and checkers ask
-//   node_fronts.cpp the fronts, and what they ask
-//   node_guests.cpp vhost-user guests
+//   node_fronts.cpp what the client port asks
+//   node_shards.cpp the other shards
 //   node_owners.cpp moves VDIs to other nodes
 //   node_recovery.cpp the leader's direction of recovery
-//   node_qos.cpp    I/O limits and fair shares
 //   node_slow.cpp   slow replicas
 #pragma once
 #include <memory>
 #include <set>
 
 #include "core/base/random.hpp"
-#include "core/base/slot_table.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/control/control_plane.hpp"
 #include "core/front/client_front.hpp"
-#include "core/front/nbd_front.hpp"
-#include "core/front/vhost_front.hpp"
-#include "core/gateway/gateway.hpp"
 #include "core/member/replica.hpp"
 #include "core/node/chores.hpp"
 #include "core/node/drive_trial.hpp"
-#include "core/node/io_counters.hpp"
 #include "core/node/label_survey.hpp"
-#include "core/node/latency_watch.hpp"
 #include "core/node/node.hpp"
 #include "core/node/peers.hpp"
 #include "core/node/places.hpp"
 #include "core/node/probation.hpp"
+#include "core/node/shards/vdi_shard.hpp"
+#include "core/node/shards/workers.hpp"
 #include "core/node/storage.hpp"
 #include "core/ownership/owner_policy.hpp"
-#include "core/qos/fair_share.hpp"
-#include "core/qos/permits.hpp"
-#include "core/qos/throttle.hpp"
 #include "core/recovery/coordinator.hpp"
 
 namespace sd {
 
-struct Node::Impl final : Peers::Sink {
+struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
   Impl(NodeOptions options_, BufferPool& pool_, std::uint64_t seed);
 
   enum class Phase : std::uint8_t {
@@ -53,27 +45,20 @@ struct Node::Impl final : Peers::Sink {
 
   // What is being carried from one machine to another; kept for its memory.
   struct Carried {
-    std::vector<std::pair<NodeId, peer::ObjectRequest>> requests;
     std::vector<std::pair<NodeId, peer::ObjectReply>> replies;
-    std::vector<IoDone> done;
-    std::vector<cluster::CommandBody> commands;
     std::vector<control::Proposals::Outcome> outcomes;
   };
 
-  // The fronts, their requests under way, and all that they may know of the node or ask of it.
-  class Fronts final : public client::Backend, public front::Host {
+  // The client port, and all that it may know of the node or ask of it.
+  class Fronts final : public client::Backend {
     Impl& node_;
-    SlotTable<front::Ticket> tickets_;  // without a front: the scrub's
 
    public:
     explicit Fronts(Impl& node);
-    // The gateway's answer goes to whoever asked.
-    void on_done(Time now, IoDone&& done, Effects& fx);
-
     // The node was removed from the cluster: no request that its clients made before may start.
     void on_removed(Time now, Effects& fx);
 
-    // client::Backend and front::Host
+    // client::Backend
     std::string origin_of(StreamId stream) const override { return node_.origin_of(stream); }
     const cluster::State& state() const override { return node_.control.state(); }
     NodeStatus status() const override { return node_.status_at(node_.now_); }
@@ -85,13 +70,13 @@ struct Node::Impl final : Peers::Sink {
     std::uint64_t io(client::IoRequest request) override;
     void drop_throttled(std::uint64_t ticket) override;
     std::vector<client::DiskUser> disk_users() const override;
-    access::Principal principal_of(const client::DiskUser& user) const override { return nbd.principal_of(user.id); }
+    access::Principal principal_of(const client::DiskUser& user) const override;
     std::string check_socket(const std::string& name) override;
     client::SocketStatus socket_status(const std::string& name) override;
     client::UsageReport stored_objects() const override;
     client::UsagePage usage(const client::SpaceUsage& request) override;
     client::CacheHitList cache_hits() const override;
-    client::TrafficReport traffic() const override { return counters.by_disk(node_.now_, state()); }
+    client::TrafficReport traffic() const override;
     void empty_cache() override;
     std::uint16_t vnodes_by_size() const override;
     void stop_node() override { node_.told_to_stop = true; }
@@ -101,7 +86,7 @@ struct Node::Impl final : Peers::Sink {
     LogLine::Level log_level() const override { return node_.options.log_level; }
     void set_log_level(LogLine::Level level) override { node_.options.log_level = level; }
     Random& random() override { return node_.rng; }
-    bool runs_jobs() const override { return node_.serving && node_.control.adopts(); }
+    bool runs_jobs() const override { return node_.serving() && node_.control.adopts(); }
     std::uint64_t wall_s() const override { return node_.control.ticker().wall_s(node_.now_); }
     std::vector<NodeId> voters() const override;
     std::vector<NodeId> unreachable_voters() const override { return node_.control.unreachable_voters(); }
@@ -112,22 +97,8 @@ struct Node::Impl final : Peers::Sink {
       return node_.control.force_new_configuration(node_.now_, node_.rng);
     }
     bool is_current(Time since) override;
-    bool knows_disks(Time since) override;
-    std::uint64_t submit(const front::Ticket& ticket, IoRequest&& io) override;
-    cluster::DiskLock holder(StreamId stream) const override {
-      return {node_.identity.id(), node_.identity.incarnation(), stream, 0};
-    }
-    void suggest(cluster::CommandBody body) override { node_.control.propose_untracked(node_.now_, std::move(body)); }
-    void abandon(const front::Front& front, StreamId stream) override;
-    bool is_throttled(std::uint64_t known_as) const override {
-      return node_.throttle->is_throttled(node_.now_, known_as);
-    }
 
-    front::Locks locks{*this};
-    front::NbdFront nbd;
-    front::VhostFront guests;
     front::ClientFront clients;
-    IoCounters counters;
   };
 
   // What the cluster state said when it was last acted on.
@@ -140,7 +111,6 @@ struct Node::Impl final : Peers::Sink {
   // When the node itself has something to do.
   struct Due {
     Time housekeeping = 0;
-    Time qos = 0;
     Time places = 0;          // connections that hold a place in vain are looked for
     Time leave = never;       // a node that stops asks to leave, even if the log has not confirmed its locks
     Time census = never;      // the stores read the allocations that they do not know
@@ -155,6 +125,7 @@ struct Node::Impl final : Peers::Sink {
   void maybe_run(Time now);
   void on_disk(Time now, DiskDone&& done, Effects& fx);
   void tick(Time now, Effects& fx);
+  void on_closed(Time now, StreamId stream, StreamHandler* handler, Effects& fx);
   void close_strangers(Time now, Effects& fx);
   void tell_missing_leader(Time now, Effects& fx);
   void work_in_background(Time now);
@@ -174,49 +145,61 @@ struct Node::Impl final : Peers::Sink {
   void settle_control(Time now, Effects& fx);
   void take_control_effects(Time now, Effects& fx);
   void state_changed(Time now, Effects& fx);
+  bool serving() const { return vdis.serving(); }
+  bool may_serve(Time now) const;
   void refresh(Time now, Effects& fx);
   void close_plain(Effects& fx);
   bool carry_requests(Time now);
-  bool carry_cached(Time now, Effects& fx);
-  bool carry_replies(Time now);
-  bool carry_answers(Time now, Effects& fx);
-  void send_object_requests(Time now);
+  bool carry_replies();
+  bool carry_outcomes(Effects& fx);
+  void deliver(NodeId from, peer::Message&& message);
+  void on_replica_request(NodeId from, peer::ObjectRequest&& request);
+  void on_own_reply(NodeId to, peer::ObjectReply&& reply);
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply);
   void hand_out(Time now, Effects& fx);
   // Peers::Sink
   std::string origin_of(StreamId stream) const override { return places.name_of_origin(stream); }
   void on_message(Time now, const peer::Hello& from, peer::Message&& message, StreamEffects& fx) override;
+  void free_place(StreamId stream) override { places.remove(stream); }
+  // VdiShard::Uplink
+  void send(NodeId to, peer::Message&& message) override;
+  void send_to_own_replica(peer::ObjectRequest&& request) override;
+  void suggest(cluster::CommandBody body) override { propose_for(0, std::move(body)); }
+  bool knows_disks(Time since) override;
+  void on_use(Vid vid, std::uint64_t known_as) override;
+  bool is_used(const cluster::Vdi& vdi) const override { return owner_policy->is_used(vdi); }
+  void on_checked(const front::Ticket&, IoDone&& done) override { chores->on_compared(done); }
+  void on_moved_away(StreamId stream) override { streams.erase(stream); }
 
   // --- node_owners.cpp
   void move_vdis(Time now, Effects& fx);
   void on_vdis_in_use(Time now, NodeId from, const peer::VdisInUse& report, StreamEffects& fx);
-  void report_first_use(const IoRequest& io);
-  OwnerPolicy::Start starter_of_moves(Time now, StreamEffects& fx);
+  OwnerPolicy::Start starter_of_moves(StreamEffects& fx);
 
   // --- node_recovery.cpp
   void direct_recovery(Time now);
-  bool on_recovery_message(Time now, NodeId from, peer::Message& message);  // false if it is none
+  void on_recovery_message(Time now, NodeId from, peer::Message& message);
   bool carry_recovery(Time now);
 
-  // --- node_qos.cpp
-  void admit(Time now, std::uint64_t ticket, IoRequest&& io);
-  void start_permitted(Time now, std::uint64_t ticket, IoRequest&& io);
-  void abandon(Time now, std::uint64_t known_as, std::uint64_t ticket);
-  void follow_limits(Time now);
-  void tick_qos(Time now);
-  void on_qos_message(Time now, NodeId from, const peer::Message& message);
-  void carry_qos(Time now);
+  // --- node_shards.cpp
+  void publish(Time now);
+  void advise_workers(const ShardCounts& all);
+  void propose_for(ShardIndex shard, cluster::CommandBody body);
+  void submit(std::uint64_t ticket, IoRequest&& io);  // ticket 0: of the scrub
+  void on_worker_message(ShardIndex from, shard_message::Any& message, Effects& fx);
+  ShardCounts counts() const;  // of all shards
+  void each_clients(const std::function<void(const ShardClients&)>& visit) const;
 
   // --- node_slow.cpp
   bool sidelined() const;
   bool evacuating() const;
-  void evacuate_if_stalled(Time now, Effects& fx);
+  void evacuate_if_stalled(Time now, const std::vector<ReplicaLatency>& replicas, Effects& fx);
   void watch_replicas(Time now, Effects& fx);
 
   // --- node_status.cpp
   NodeStatus status_at(Time now) const;
   std::string trouble_at(Time now) const;
-  RecoveryStatus recovery_at(Time now) const;
+  RecoveryStatus recovery_at(Time now, const ShardCounts& counts) const;
   NodeMetrics metrics_at(Time now);
   Time scrape_expected_until = 0;
 
@@ -230,11 +213,8 @@ struct Node::Impl final : Peers::Sink {
 
   // --- Between machines
   ReplicaEffects replica_fx;
-  GatewayEffects gateway_fx;
-  qos::Effects qos_fx;
   recovery::Effects recovery_fx;
   Carried carried;
-  std::uint64_t replica_requests = 0;
 
   // --- Machines
   LabelSurvey label_survey{options.disks};
@@ -245,28 +225,28 @@ struct Node::Impl final : Peers::Sink {
   Places places;
   Peers peers;
   control::ControlPlane control;
+  Router router{control.state(), options, 0};
+  Workers workers{router};
   Storage storage;
   Disks* store = nullptr;  // the storage's, once that is open
   cluster::Placement placement;
   std::unique_ptr<Replica> replica;
-  std::unique_ptr<BlockCache> cache;
-  std::unique_ptr<Gateway> gateway;
+  VdiShard vdis{options, control.state(), placement, pool, router, *this};
   std::unique_ptr<OwnerPolicy> owner_policy;
-  std::unique_ptr<qos::Throttle> throttle;
-  std::unique_ptr<qos::Permits> permits;
-  std::unique_ptr<qos::FairShare> shares;
   std::optional<Chores> chores;
   std::optional<recovery::Coordinator> coordinator;  // while this node leads
   std::uint64_t coordinator_term = 0;
-  LatencyWatch latency{std::min(options.lease / 3, seconds(1))};
   Probations probations{control.state(), outbox, pool, options.lease};
   DriveTrial drive_trial{outbox};
   Fronts fronts{*this};
 
   // --- What it remembers itself
-  bool serving = false;
-  Time removed_at = 0;           // see Tenure
-  cluster::Evacuate evacuation;  // the last one that this node proposed
+  bool quits_serving = false;                  // it is about to leave
+  bool link_is_slow = false;                   // as the log said last
+  Time current_as_of = 0, current_wanted = 0;  // see shard_message::Lease
+  std::uint64_t last_ticket = 0;               // of the client port's requests
+  Time removed_at = 0;                         // see Tenure
+  cluster::Evacuate evacuation;                // the last one that this node proposed
   Due due;
   std::optional<cluster::MarkScrub> last_scrub_mark;  // proposed when the node was told to stop
   Seen seen;

@@ -5,6 +5,7 @@
 
 #include "core/base/assert.hpp"
 #include "core/node/node_impl.hpp"
+#include "core/node/shards/worker.hpp"
 #include "core/raft/raft_invariants.hpp"
 #include "core/store/store_invariants.hpp"
 
@@ -40,7 +41,7 @@ NodeInvariants::NodeInvariants(NodeInvariants&&) noexcept = default;
 NodeInvariants& NodeInvariants::operator=(NodeInvariants&&) noexcept = default;
 
 void NodeInvariants::each_store(const Node& node, const std::function<void(std::uint8_t, const Store&)>& visit) {
-  if (node.impl_->gateway) node.impl_->store->each(visit);
+  if (node.impl_->store) node.impl_->store->each(visit);
 }
 
 std::uint64_t NodeInvariants::durable_ticket(const Node& node) {
@@ -51,17 +52,17 @@ const raft::Raft* NodeInvariants::log_of(const Node& node) {
   return node.impl_->control.ready() ? &node.impl_->control.raft() : nullptr;
 }
 
-bool NodeInvariants::serves(const Node& node, Vid vid) { return node.impl_->gateway->serves(vid); }
+bool NodeInvariants::serves(const Shard& shard, Vid vid) { return shard.vdi_shard_->gateway().serves(vid); }
 
 peer::SentMessages NodeInvariants::sent(const Node& node) { return node.impl_->outbox.sent; }
 
 std::size_t NodeInvariants::volumes(const Node& node) {
-  return node.impl_->gateway ? node.impl_->gateway->volumes() : 0;
+  return node.impl_->vdis.is_open() ? node.impl_->vdis.gateway().volumes() : 0;
 }
 
 void NodeInvariants::check(const Node& node) {
   const Node::Impl& n = *node.impl_;
-  if (!n.gateway) return;  // its machines do not exist yet
+  if (!n.store) return;  // its machines do not exist yet
   const raft::Observation seen = raft::observe(n.control.raft());
   demand_none(raft::check_all_but_log(n.control.raft(), seen));
   if (past_->raft != seen) {
@@ -72,16 +73,17 @@ void NodeInvariants::check(const Node& node) {
   n.store->each([this](std::uint8_t disk, const Store& store) { check(disk, store); });
   demand_none(n.store->check_state());
   demand_none(n.replica->check_state());
-  demand_none(n.gateway->check_state());
-  demand_none(n.throttle->check_state());
-  demand_none(n.shares->check_state());
+  demand_none(n.vdis.check_state());
   demand_none(n.chores->check_state());
   demand_none(n.peers.check_state());
   demand_none(n.control.check_state());
   demand_none(n.places.check_state());
   n.fronts.clients.check_invariants();
-  n.fronts.nbd.check_invariants();
-  n.fronts.guests.check_invariants();
+}
+
+void NodeInvariants::check(const Worker& worker) {
+  demand_none(static_cast<const Shard&>(worker).vdi_shard_->check_state());
+  worker.stores().each([this](std::uint8_t disk, const Store& store) { check(disk, store); });
 }
 
 }  // namespace sd

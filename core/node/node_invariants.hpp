@@ -16,6 +16,8 @@ namespace raft {
 class Raft;
 }
 
+class Worker;
+
 class NodeInvariants {
  public:
   NodeInvariants();
@@ -23,17 +25,18 @@ class NodeInvariants {
   NodeInvariants(NodeInvariants&&) noexcept;
   NodeInvariants& operator=(NodeInvariants&&) noexcept;
   void check(const Node& node);
-  // Of one of its stores, after each step of the loop that runs it.
-  void check(std::uint8_t disk, const Store& store);
+  void check(const Worker& worker);  // one of its other shards
   // For the durability checker: the stores that run in the node's own loop, and RaftLog::durable of its log.
   static void each_store(const Node& node, const std::function<void(std::uint8_t disk, const Store&)>& visit);
   static std::uint64_t durable_ticket(const Node& node);
   static const raft::Raft* log_of(const Node& node);  // null until it is loaded
-  static bool serves(const Node& node, Vid vid);      // see Gateway::serves
+  static bool serves(const Shard& shard, Vid vid);    // see Gateway::serves
   static peer::SentMessages sent(const Node& node);
   static std::size_t volumes(const Node& node);
 
  private:
+  void check(std::uint8_t disk, const Store& store);
+
   struct Past;
   std::unique_ptr<Past> past_;
 };

@@ -9,18 +9,21 @@ namespace sd {
 // First in every call: nothing may be answered on the strength of a lease that ended before `now`.
 void Node::Impl::begin(Time now, Effects& fx) {
   now_ = now;
+  vdis.set_time(now);
   refresh(now, fx);
 }
 
+bool Node::Impl::may_serve(Time now) const {
+  return control.may_serve(now) && !quits_serving && (!evacuating() || SD_BUG(serve_while_evacuating));
+}
+
 void Node::Impl::refresh(Time now, Effects& fx) {
-  if (!gateway) return;
-  const bool may = control.may_serve(now) && (!evacuating() || SD_BUG(serve_while_evacuating));
-  if (may == serving) return;
+  if (!vdis.is_open()) return;
+  const bool may = may_serve(now);
+  if (may == serving()) return;
   SD_SOMETIMES(!may && !control.lease().holds(now) && phase == Phase::running, lease_lost);
-  serving = may;
   log(fx, may ? LogLine::Level::info : LogLine::Level::warning, may ? "serving" : "not serving: " + trouble_at(now));
-  gateway->set_serving(now, may, gateway_fx);
-  follow_limits(now);
+  vdis.set_serving(may);
 }
 
 // Carries effects from machine to machine until nothing is left to carry.
@@ -33,10 +36,12 @@ void Node::Impl::settle(Time now, Effects& fx) {
     refresh(now, fx);
     replica->on_store(now, replica_fx);
     busy = carry_requests(now);
-    busy |= carry_replies(now);
+    busy |= carry_replies();
+    busy |= vdis.carry_messages();
     busy |= carry_recovery(now);
-    busy |= carry_answers(now, fx);
-    busy |= carry_cached(now, fx);
+    busy |= vdis.carry_answers(fx);
+    busy |= carry_outcomes(fx);
+    busy |= vdis.carry_cached(fx);
     if (busy) continue;
     store->flush_batch(now, replica_fx.store);
     busy = !replica_fx.store.done.empty();
@@ -48,11 +53,12 @@ void Node::Impl::settle(Time now, Effects& fx) {
 
 void Node::Impl::settle_control(Time now, Effects& fx) {
   const bool changed = control.settle(now);
+  if (workers.any()) publish(now);
   take_control_effects(now, fx);
   if (changed) state_changed(now, fx);
   if (std::exchange(control.effects().introduce_anew, false)) peers.introduce_anew(now, fx);
-  if (fronts.nbd.waits()) fronts.nbd.tick(now, fx);
-  if (changed && phase == Phase::running) fronts.guests.tick(now, fx);
+  if (vdis.nbd.waits()) vdis.resolve_clients(fx);
+  if (changed && phase == Phase::running) vdis.guests.tick(now, fx);
   if (fronts.clients.waits()) fronts.clients.tick(now, fx);
 }
 
@@ -80,13 +86,12 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
       log(fx, LogLine::Level::info, std::move(text));
     }
     peers.turn_away_old_disks(now);
+    peers.check_shard_links(fx);
   }
   if (std::exchange(seen.secure, state.secure) != state.secure && state.secure) close_plain(fx);
   if (std::exchange(seen.level, state.level) != state.level) peers.turn_away_misfits(fx);
   refresh(now, fx);
-  gateway->on_state(now, gateway_fx);
-  follow_limits(now);
-  fronts.counters.forget_deleted(state);
+  vdis.on_state();
   if (control.is_member()) storage.check_marks(now, fx);
   replica->on_state(now, control.is_member(), replica_fx);
   control.on_state_seen();
@@ -111,93 +116,52 @@ void Node::Impl::close_plain(Effects& fx) {
 
 // --- Requests for objects, and what comes of them
 
-// To members, this one among them.
-void Node::Impl::send_object_requests(Time now) {
-  const bool member = control.is_member();
-  replica_requests += carried.requests.size();
-  latency.on_send(now, carried.requests);
-  for (auto& [to, request] : carried.requests) {
-    if (to == identity.id() && request.is_for_gateway())
-      replica_fx.replies.emplace_back(to, gateway->reply_to(request));
-    else if (to == identity.id() && request.op == peer::ObjectRequest::Op::lost)
-      gateway->on_lost_copy(now, request, gateway_fx);
-    else if (to == identity.id())
-      replica->on_request(now, to, std::move(request), member, replica_fx);
-    else
-      outbox.messages.emplace_back(to, std::move(request));
-  }
-  carried.requests.clear();
-  replica->on_store(now, replica_fx);
+void Node::Impl::send(NodeId to, peer::Message&& message) {
+  if (to == identity.id())
+    deliver(to, std::move(message));
+  else
+    outbox.messages.emplace_back(to, std::move(message));
+}
+
+void Node::Impl::send_to_own_replica(peer::ObjectRequest&& request) {
+  if (!router.forward_to_drive(identity.id(), request)) on_replica_request(identity.id(), std::move(request));
+}
+
+void Node::Impl::on_replica_request(NodeId from, peer::ObjectRequest&& request) {
+  if (phase >= Phase::running) replica->on_request(now_, from, std::move(request), control.is_member(), replica_fx);
 }
 
 bool Node::Impl::carry_requests(Time now) {
-  bool busy = false;
-  for (auto* from : {&gateway_fx.volume.requests, &chores->requests()}) {
-    if (from->empty()) continue;
-    busy = true;
-    carried.requests.swap(*from);
-    send_object_requests(now);
-  }
-  for (auto& [to, request] : replica_fx.requests) {
-    if (to == identity.id())
-      gateway->on_lost_copy(now, request, gateway_fx);
-    else
-      outbox.messages.emplace_back(to, std::move(request));
-  }
-  replica_fx.requests.clear();
-  return busy;
+  bool busy = vdis.carry_requests();
+  if (!chores->requests().empty()) busy |= vdis.send_all(chores->requests());
+  if (busy) replica->on_store(now, replica_fx);
+  if (replica_fx.requests.empty()) return busy;
+  for (auto& [to, request] : std::exchange(replica_fx.requests, {})) send(to, std::move(request));
+  return true;
 }
 
-bool Node::Impl::carry_cached(Time now, Effects& fx) {
-  if (!cache || !cache->file()) return false;
-  CacheFile::Effects& from = cache->file()->effects();
-  const bool busy = !from.answers.empty();
-  for (CacheFile::Answer& answer : from.answers) gateway->on_cached(now, std::move(answer), gateway_fx);
-  for (DiskOp& op : from.disk) fx.disk.push_back(std::move(op));
-  for (std::string& text : from.notices) log(fx, LogLine::Level::warning, std::move(text));
-  from.answers.clear();
-  from.disk.clear();
-  from.notices.clear();
-  return busy;
-}
-
-bool Node::Impl::carry_replies(Time now) {
-  const bool busy = !replica_fx.replies.empty();
+bool Node::Impl::carry_replies() {
+  if (replica_fx.replies.empty()) return false;
   carried.replies.swap(replica_fx.replies);
-  for (auto& [to, reply] : carried.replies) {
-    if (to == identity.id())
-      on_reply(now, to, std::move(reply));
-    else
-      outbox.messages.emplace_back(to, std::move(reply));
-  }
+  for (auto& [to, reply] : carried.replies)
+    if (!router.forward_reply(to, reply)) on_own_reply(to, std::move(reply));
   carried.replies.clear();
-  for (auto& [to, message] : gateway_fx.messages)
-    (std::holds_alternative<peer::ScanReply>(message) ? recovery_fx.messages : outbox.messages)
-        .emplace_back(to, std::move(message));
-  gateway_fx.messages.clear();
-  return busy;
+  return true;
 }
 
-bool Node::Impl::carry_answers(Time now, Effects& fx) {
-  for (const Oid oid : gateway_fx.volume.unreadable)
-    if (const cluster::NoteDamage note{oid.value}; has_effect(control.state(), note))
-      gateway_fx.proposals.push_back(note);
-  gateway_fx.volume.unreadable.clear();
-  const bool busy = !gateway_fx.done.empty() || !gateway_fx.proposals.empty() || !control.outcomes().empty();
-  carried.done.swap(gateway_fx.done);
-  for (IoDone& done : carried.done) {
-    const bool whole = shares->on_done(now, done, qos_fx);
-    if (!qos_fx.pieces.empty()) carry_qos(now);
-    if (whole) fronts.on_done(now, std::move(done), fx);
-  }
-  carried.done.clear();
-  carried.commands.swap(gateway_fx.proposals);
-  for (auto& body : carried.commands) control.propose_untracked(now, std::move(body));
-  carried.commands.clear();
+void Node::Impl::on_own_reply(NodeId to, peer::ObjectReply&& reply) {
+  if (to == identity.id())
+    on_reply(now_, to, std::move(reply));
+  else
+    outbox.messages.emplace_back(to, std::move(reply));
+}
+
+bool Node::Impl::carry_outcomes(Effects& fx) {
+  if (control.outcomes().empty()) return false;
   carried.outcomes.swap(control.outcomes());
   for (const auto& [number, result] : carried.outcomes) fronts.clients.on_proposed(number, result, fx);
   carried.outcomes.clear();
-  return busy;
+  return true;
 }
 
 // What is for the driver.
@@ -206,10 +170,8 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
     for (auto& op : *disk) fx.disk.push_back(std::move(op));
     disk->clear();
   }
-  for (auto* notices : {&replica_fx.store.notices, &gateway_fx.volume.notices}) {
-    for (auto& text : *notices) log(fx, LogLine::Level::warning, std::move(text));
-    notices->clear();
-  }
+  for (auto& text : replica_fx.store.notices) log(fx, LogLine::Level::warning, std::move(text));
+  replica_fx.store.notices.clear();
   if (control.has_log()) identity.note_log(pool, fx.disk);
   identity.note_level(control.state().level, pool, fx.disk);
   const std::uint64_t space_left = store->space_left();
@@ -218,8 +180,13 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   peers.flush_outbox(now, fx);
   advance_stop(now);
   if (storage.end_step(phase >= Phase::running, fx)) due.housekeeping = std::min(due.housekeeping, now);
-  for (LoopOrder& order : store->orders()) fx.orders.push_back(std::move(order));
+  for (LoopOrder& order : store->orders()) {
+    const ShardIndex shard = order.loop;
+    router.outbox.send(shard, std::move(order));
+  }
   store->orders().clear();
+  if (workers.any()) workers.publish_rules(*replica, phase >= Phase::running && control.is_member(), replica_fx.fences);
+  replica_fx.fences.clear();
   if (!peers.fatal().empty()) fail(peers.fatal(), fx);
   if (control.raft().corrupt()) fail("the cluster log cannot be used: " + control.raft().reason(), fx);
   if (store->failed())
@@ -247,20 +214,6 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     control.on_lease_grant(now, node, *grant);
   } else if (auto* proposal = std::get_if<peer::Propose>(&message)) {
     control.on_propose(now, node, std::move(*proposal));
-  } else if (auto* request = std::get_if<peer::ObjectRequest>(&message)) {
-    if (phase < Phase::running) return;
-    if (request->op == peer::ObjectRequest::Op::lost)
-      gateway->on_lost_copy(now, *request, gateway_fx);
-    else if (request->is_for_gateway())
-      replica_fx.replies.emplace_back(node, gateway->reply_to(*request));
-    else
-      replica->on_request(now, node, std::move(*request), control.is_member(), replica_fx);
-  } else if (auto* reply = std::get_if<peer::ObjectReply>(&message)) {
-    on_reply(now, node, std::move(*reply));
-  } else if (auto* forwarded = std::get_if<peer::GatewayRequest>(&message)) {
-    if (phase == Phase::running) gateway->on_request(now, node, std::move(*forwarded), gateway_fx);
-  } else if (auto* answered = std::get_if<peer::GatewayReply>(&message)) {
-    gateway->on_reply(now, node, std::move(*answered), gateway_fx);
   } else if (auto* in_use = std::get_if<peer::VdisInUse>(&message)) {
     on_vdis_in_use(now, node, *in_use, fx);
   } else if (auto* trial = std::get_if<peer::TrialRequest>(&message)) {
@@ -270,25 +223,32 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     probations.on_reply(now, node, *timed);
   } else if (auto* known = std::get_if<peer::KnownIncarnation>(&message)) {
     if (known->to == identity.id()) peers.on_known_incarnation(now, known->incarnation, from.address, fx);
-  } else if (!gateway->on_retry_message(now, node, message, gateway_fx) && !on_recovery_message(now, node, message)) {
-    on_qos_message(now, node, message);
-    carry_qos(now);
+  } else {
+    deliver(node, std::move(message));
   }
+}
+
+// What this node may also send to itself.
+void Node::Impl::deliver(NodeId from, peer::Message&& message) {
+  if (phase < Phase::running || router.forward(from, message)) return;
+  if (auto* reply = std::get_if<peer::ObjectReply>(&message))
+    on_reply(now_, from, std::move(*reply));
+  else if (auto* request = std::get_if<peer::ObjectRequest>(&message); request && Router::is_for_replica(*request))
+    on_replica_request(from, std::move(*request));
+  else if (!vdis.on_message(from, message))
+    on_recovery_message(now_, from, message);
 }
 
 void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
   using peer::Asker;
   switch (reply.asker) {
-    case Asker::owner:
-      latency.on_reply(now, from, reply);
-      return gateway->on_object_reply(now, from, std::move(reply), gateway_fx);
+    case Asker::owner: return vdis.on_reply(from, std::move(reply));
     case Asker::member: return replica->on_reply(now, from, std::move(reply), replica_fx);
     case Asker::collector:
     case Asker::purge:
     case Asker::scrub:
-      if (const auto oid = chores->found_unreadable(from, reply)) gateway_fx.volume.unreadable.push_back(*oid);
-      if (auto check = chores->on_reply(now, from, std::move(reply)))
-        fronts.submit({nullptr, 0, 0, check->kind, check->offset, 1}, std::move(*check));
+      if (const auto oid = chores->found_unreadable(from, reply)) vdis.on_unreadable(*oid);
+      if (auto check = chores->on_reply(now, from, std::move(reply))) submit(0, std::move(*check));
       return;
     case Asker::stop:
       if (from == identity.id()) phase = Phase::stopped;

@@ -17,10 +17,9 @@ bool Node::Impl::evacuating() const { return evacuation.id != 0 && evacuation.ep
 
 // If the link between two owners fails, one of them is sidelined, and its own writes still wait for the other. It
 // cannot finish them, so a handover is impossible. A third node, which reaches both, takes all its VDIs.
-void Node::Impl::evacuate_if_stalled(Time now, Effects& fx) {
+void Node::Impl::evacuate_if_stalled(Time now, const std::vector<ReplicaLatency>& replicas, Effects& fx) {
   if (!evacuating()) {
     if (!sidelined() || SD_BUG(never_evacuate)) return;
-    const std::vector<ReplicaLatency> replicas = latency.replicas();
     const auto stalled = std::ranges::find(replicas, true, &ReplicaLatency::delays_writes);
     const auto target = std::ranges::find(replicas, false, &ReplicaLatency::slow);
     if (stalled == replicas.end() || target == replicas.end()) return;
@@ -31,25 +30,25 @@ void Node::Impl::evacuate_if_stalled(Time now, Effects& fx) {
             control.name_of(stalled->id));
     SD_SOMETIMES(true, owner_evacuates);
     evacuation = command;
-    latency.forget();
+    vdis.latency.forget();
     refresh(now, fx);
   }
-  control.propose_untracked(now, evacuation);
+  if (!workers.may_serve(now)) control.propose_untracked(now, evacuation);
 }
 
 void Node::Impl::watch_replicas(Time now, Effects& fx) {
   if (drive_trial.running()) drive_trial.tick(now, storage.list());
-  if (serving)
+  if (serving())
     for (auto& command : probations.tick(now, identity.id(), fx.log))
       control.propose_untracked(now, std::move(command));
   const cluster::State& state = control.state();
-  const bool link_was_slow = latency.all_remote_slow() != 0;
-  if (!latency.tick(now, identity.id(), state, serving)) return;
-  if (const Time remote = latency.all_remote_slow(); remote != 0 && !link_was_slow)
+  if (!vdis.latency.tick(now, identity.id(), state, serving())) return;
+  const ShardCounts all = counts();
+  if (const Time remote = all.all_remote_slow; !std::exchange(link_is_slow, remote != 0) && remote != 0)
     log(fx, LogLine::Level::warning, client::describe_slow_link(state, identity.id(), remote));
 
   std::vector<NodeId> slow;
-  for (const ReplicaLatency& each : latency.replicas()) {
+  for (const ReplicaLatency& each : all.replicas) {
     const cluster::Member& member = *state.member(each.id);
     const bool known = placement.is_slow(each.id);
     if (!each.slow) {
@@ -63,7 +62,8 @@ void Node::Impl::watch_replicas(Time now, Effects& fx) {
       control.propose_untracked(now, cluster::Sideline{each.id, state.epoch(), identity.id()});
   }
   if (!SD_BUG(read_from_slow)) placement.set_slow(slow);
-  evacuate_if_stalled(now, fx);
+  advise_workers(all);
+  evacuate_if_stalled(now, all.replicas, fx);
 }
 
 }  // namespace sd

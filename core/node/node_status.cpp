@@ -6,11 +6,11 @@
 
 namespace sd {
 
-RecoveryStatus Node::Impl::recovery_at(Time now) const {
+RecoveryStatus Node::Impl::recovery_at(Time now, const ShardCounts& counts) const {
   const cluster::State& state = control.state();
   RecoveryStatus r;
   r.enabled = !state.recovery_off;
-  const auto sweep = gateway->sweep();
+  const SweepProgress& sweep = counts.sweep;
   r.sweeping = state.epochs.size() > 1 && sweep.at < sweep.end;
   r.found = sweep.found;
   r.open = sweep.open;
@@ -30,7 +30,7 @@ RecoveryStatus Node::Impl::recovery_at(Time now) const {
   r.repaired_blocks = stats.repaired_blocks;
   r.lost_blocks = stats.lost_blocks;
   chores->describe(r);
-  r.collected = r.collected && gateway->reclaimed() && !gateway->has_trimmed();
+  r.collected = r.collected && !counts.frees_space;
   r.scrubbed_bytes = stats.scanned_bytes;
   r.unreadable_objects = replica->unreadable();
   r.objects_without_space = replica->reserve().missing();
@@ -60,19 +60,22 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.open = phase >= Phase::running;
   s.starting = !s.open || control.awaits_leader(now);
   storage.describe(s);
-  s.nbd_connections = static_cast<std::uint32_t>(fronts.nbd.connections());
+  const ShardCounts all = counts();
+  s.nbd_connections = static_cast<std::uint32_t>(all.nbd_connections);
   s.client_connections = static_cast<std::uint32_t>(fronts.clients.connections());
   s.peer_links = static_cast<std::uint32_t>(peers.connected());
-  fronts.counters.describe(s);
+  s.reads = all.reads;
+  s.writes = all.writes;
+  s.flushes = all.flushes;
+  s.read_bytes = all.read_bytes;
+  s.write_bytes = all.write_bytes;
   s.buffers = pool.outstanding();
   s.has_data_plane = peers.has_data_plane();
   s.data_plane_nodes = static_cast<std::uint32_t>(peers.reached_by_datagrams());
-  if (cache) {
-    s.cache_size = cache->stats().capacity;
-    s.cache_used = cache->stats().used;
-    s.cache_hit = cache->stats().hit;
-    s.cache_missed = cache->stats().missed;
-  }
+  s.cache_size = all.cache.capacity;
+  s.cache_used = all.cache.used;
+  s.cache_hit = all.cache.hit;
+  s.cache_missed = all.cache.missed;
   s.trouble = trouble_at(now);
   s.nbd_port = options.nbd_port;
   s.nbd_host = options.nbd_host;
@@ -95,16 +98,16 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.commit_index = raft.commit_index();
   s.applied_index = control.state().applied;
   s.last_index = raft.last_index();
-  s.requests = gateway->under_way() + throttle->waiting();
-  s.checks = gateway->checks_under_way();
+  s.requests = all.requests;
+  s.checks = all.checks;
   const auto stats = store->stats();
   s.objects = stats.objects;
   s.misses_disk = store->missing_since().has_value();
   s.lost_writes = store->lost_writes() != 0;
-  s.recovery = recovery_at(now);
+  s.recovery = recovery_at(now, all);
   for (const auto& detour : peers.cut_links()) s.cut_links.push_back(detour.to);
-  s.replicas = latency.replicas();
-  s.all_remote_slow = latency.all_remote_slow();
+  s.replicas = all.replicas;
+  s.all_remote_slow = all.all_remote_slow;
   s.journal_used = stats.journal_used;
   s.dirty_bytes = stats.dirty_bytes;
   s.full = options.vnodes > 0 && s.space_total > 0 && store->space_left() < options.reserve_bytes;
@@ -137,12 +140,13 @@ NodeMetrics Node::Impl::metrics_at(Time now) {
     m.mirrors.push_back(client::mirror_status(cluster, mirror, fronts.wall_s()));
   for (const auto& [name, schedule] : cluster.schedules)
     m.schedules.push_back(client::describe_schedule(cluster, schedule));
-  m.requests = fronts.counters.latencies();
+  const ShardCounts all = counts();
+  m.requests = all.latencies;
   m.traffic = fronts.traffic();
-  m.limited_requests = throttle ? throttle->delayed() : 0;
-  m.paced_requests = shares ? shares->paced() : 0;
+  m.limited_requests = all.limited;
+  m.paced_requests = all.paced;
   if (store) m.store = store->stats();
-  m.replica_requests = replica_requests;
+  m.replica_requests = all.replica_requests;
   m.payload_bytes = pool.outstanding_bytes();
   m.data_plane_nodes = peers.reached_by_datagrams();
   return m;
@@ -154,6 +158,8 @@ Node::Standing Node::standing(Time now) const {
   const Impl& n = *impl_;
   if (!n.control.opened()) return {.id = n.identity.id()};
   const raft::Raft& raft = n.control.raft();
+  std::size_t requests = n.vdis.requests();
+  for (const ShardSummary& each : n.workers.summaries()) requests += each.counts.requests;
   return {.id = n.identity.id(),
           .serving = n.control.may_serve(now),
           .leader = raft.is_leader(),
@@ -161,7 +167,7 @@ Node::Standing Node::standing(Time now) const {
           .commit_index = raft.commit_index(),
           .durable_index = raft.durable_index(),
           .damaged_blocks = n.replica->stats().repaired_blocks + n.replica->stats().lost_blocks,
-          .requests = n.gateway->under_way() + n.throttle->waiting()};
+          .requests = requests};
 }
 
 LogLine::Level Node::log_level() const { return impl_->options.log_level; }

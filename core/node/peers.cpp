@@ -58,12 +58,14 @@ OutQueue* Peers::output(StreamId stream) {
 
 void Peers::on_ended(StreamId stream) {
   const auto at = in_.find(stream);
-  if (at != in_.end() && at->second.hello) control_.book().ended(at->second.hello->node, at->second.hello->incarnation);
+  if (at != in_.end() && at->second.hello && !from_shards_.contains(stream))
+    control_.book().ended(at->second.hello->node, at->second.hello->incarnation);
 }
 
 void Peers::on_closed(Time now, StreamId stream, StreamEffects& fx) {
   const bool running = control_.running();
   end_key(stream, fx);
+  if (forget_shard_link(stream)) return;
   if (const auto out = out_.find(stream); out != out_.end()) {
     const Endpoint& to = out->second.to;
     const bool datagrams = out->second.datagrams;
@@ -83,7 +85,7 @@ void Peers::on_closed(Time now, StreamId stream, StreamEffects& fx) {
 }
 
 void Peers::drop(StreamId stream, StreamEffects& fx) {
-  fx.close.push_back(stream);
+  close_anywhere(stream, fx);
   end_key(stream, fx);
   std::erase_if(data_planes_, [&](const auto& entry) { return entry.second.said_on == stream; });
   in_.erase(stream);
@@ -95,6 +97,7 @@ void Peers::drop(StreamId stream, StreamEffects& fx) {
 void Peers::on_dialed(Time now, StreamId stream, DialResult result, StreamEffects& fx) {
   const auto at = out_.find(stream);
   if (at == out_.end()) return;
+  if (for_shards_.contains(stream)) return on_dialed_for_shard(stream, result, fx);
   const Endpoint to = at->second.to;
   const bool datagrams = at->second.datagrams;
   const bool gone = links_for(fx, datagrams).on_dialed(now, to, stream, result) && !datagrams;
@@ -195,6 +198,10 @@ bool Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffe
       if (now < in.ignored_until) continue;
       drop(stream, fx);
       return true;
+    }
+    if (const auto* sender = std::get_if<peer::FromShard>(&*message)) {
+      if (!on_from_shard(stream, in, sender->shard, fx)) return true;
+      continue;
     }
     if (const auto* data = std::get_if<peer::DataAddress>(&*message))
       data_planes_[in.hello->node] = {data->at, stream, in.hello->address, in.who.role != access::Role::unknown};

@@ -19,6 +19,7 @@
 
 #include "core/base/stream_handler.hpp"
 #include "core/control/control_plane.hpp"
+#include "core/node/shards/router.hpp"
 #include "core/peer/detours.hpp"
 #include "core/peer/links.hpp"
 
@@ -30,16 +31,18 @@ class Peers final : public StreamHandler, private Links::Transport {
    public:
     virtual void on_message(Time now, const peer::Hello& from, peer::Message&& message, StreamEffects& fx) = 0;
     virtual std::string origin_of(StreamId stream) const = 0;  // for people
+    virtual void free_place(StreamId stream) = 0;              // it does not count towards the bound of connections
 
    protected:
     ~Sink() = default;
   };
 
   // `control` may be made later than this, but before it is used.
-  Peers(Sink& sink, StreamTable& streams, control::Identity& identity, control::ControlPlane& control,
+  Peers(Sink& sink, Router& router, StreamTable& streams, control::Identity& identity, control::ControlPlane& control,
         peer::Outbox& outbox, BufferPool& pool, const Endpoint& advertised, const Endpoint& data_address,
         std::size_t ahead, Time lease, bool takes_plain, const Levels& can)
       : sink_(sink),
+        router_(router),
         streams_(streams),
         identity_(identity),
         control_(control),
@@ -95,7 +98,13 @@ class Peers final : public StreamHandler, private Links::Transport {
   void watch_links(Time now, StreamEffects& fx);
   const std::vector<peer::Detours::Detour>& cut_links() const { return cut_links_; }
 
-  std::size_t connected() const { return in_.size(); }
+  // --- Connections of other shards: see ShardLinks
+
+  void dial_for(ShardIndex shard, NodeId to, StreamEffects& fx);
+  // Closes those whose node this one no longer trusts or reaches directly.
+  void check_shard_links(StreamEffects& fx);
+
+  std::size_t connected() const { return in_.size() - from_shards_.size(); }
   // Nodes that are spoken to by datagrams now.
   bool has_data_plane() const { return data_address_.port != 0; }
   std::size_t reached_by_datagrams() const;
@@ -111,6 +120,12 @@ class Peers final : public StreamHandler, private Links::Transport {
     bool datagrams = false;
     access::Principal who;
     std::unique_ptr<InLink> in;  // nothing is ever said on it, but its end must be noticed
+  };
+
+  struct ShardLink {
+    NodeId to = 0;
+    ShardIndex shard = 0;
+    StreamId beside = 0;  // shard 0's connection to that node, with which it ends
   };
 
   // Sessions differ from connections in how they are dialled.
@@ -160,6 +175,12 @@ class Peers final : public StreamHandler, private Links::Transport {
     if (data_address_.port != 0) fx.ended_keys.push_back(stream);
   }
   bool takes_plain() const { return takes_plain_ && !control_.state().secure; }
+  // peers_shards.cpp
+  const OutLink* direct_link(NodeId to);
+  void on_dialed_for_shard(StreamId stream, DialResult result, StreamEffects& fx);
+  bool on_from_shard(StreamId stream, InLink& in, ShardIndex shard, StreamEffects& fx);  // false: do not read on
+  bool forget_shard_link(StreamId stream);
+  void close_anywhere(StreamId stream, StreamEffects& fx);
   // peers_detours.cpp
   std::vector<NodeId> relays() const;
   void take_detour(NodeId& to, peer::Message& message);
@@ -167,6 +188,7 @@ class Peers final : public StreamHandler, private Links::Transport {
   void on_relayed(Time now, NodeId sender, peer::Relayed&& relayed, StreamEffects& fx);
 
   Sink& sink_;
+  Router& router_;
   StreamTable& streams_;
   control::Identity& identity_;
   control::ControlPlane& control_;
@@ -186,8 +208,11 @@ class Peers final : public StreamHandler, private Links::Transport {
   std::map<NodeId, DataPlane> data_planes_;
   std::map<StreamId, InLink> in_;
   std::map<StreamId, Dialled> out_;
-  Time greet_at_ = 0;            // a node of another cluster, not before
-  StreamEffects* fx_ = nullptr;  // of the call of `links_` under way
+  std::map<StreamId, ShardLink> for_shards_;    // of `out_`
+  std::map<StreamId, ShardIndex> from_shards_;  // of `in_`: the sender's shard
+  std::map<StreamId, ShardIndex> moved_;        // of both: the shard of this node that has it
+  Time greet_at_ = 0;                           // a node of another cluster, not before
+  StreamEffects* fx_ = nullptr;                 // of the call of `links_` under way
   std::string fatal_;
   Time report_old_release_at_ = 0;  // not before
 };

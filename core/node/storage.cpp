@@ -77,7 +77,7 @@ void Storage::on_noted(Effects& fx) {
 Disks& Storage::open(Time now, Effects& fx) {
   const auto used = std::ranges::count(further_.entries(), FurtherDisks::State::used, &FurtherDisks::Entry::state);
   store_ = std::make_unique<Disks>(store_options(options_, identity_.level()), 1 + static_cast<std::size_t>(used),
-                                   pool_, random_.next(), static_cast<std::uint8_t>(options_.loops - 1));
+                                   pool_, random_.next(), options_.store_loops, options_.shards);
   store_->add(now, 0, identity_.id(), store_fx_, identity_.had_log() ? Disks::Past::used : Disks::Past::unknown,
               options_.directory, spaces_[0].extents);
   store_->set_lost_writes(identity_.lost_writes());

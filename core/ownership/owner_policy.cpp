@@ -81,6 +81,13 @@ bool OwnerPolicy::is_used(const cluster::Vdi& vdi) const {
   return at != owned_.end() && !at->second.users.empty();
 }
 
+std::vector<std::uint64_t> OwnerPolicy::used() const {
+  std::vector<std::uint64_t> all;
+  for (const auto& [key, owned] : owned_)
+    if (!owned.users.empty()) all.push_back(key.first);
+  return all;
+}
+
 OwnerPolicy::Owned& OwnerPolicy::owned_of(const cluster::Vdi& vdi) {
   Owned& owned = owned_[key_of(vdi)];
   if (owned.owner_since != vdi.owner_since) {

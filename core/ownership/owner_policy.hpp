@@ -49,6 +49,7 @@ class OwnerPolicy {
   bool on_request(Vid vid) { return reported_.insert(vid).second; }
   void on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as, const Start& start);
   bool is_used(const cluster::Vdi& vdi) const;  // an entry of this node, by some node's clients
+  std::vector<std::uint64_t> used() const;      // Vdi::known_as of those, in order
 
  private:
   // A node that has reported the VDI without a gap from `since` to `seen`.

@@ -72,6 +72,7 @@ class Links {
   // What was noticed long ago says nothing about now.
   void forget_refusals_before(Time time);
   bool up(const Endpoint& to) const;
+  const OutLink* find(const Endpoint& to) const;
   std::size_t size() const { return links_.size(); }
 
   // Names an invariant that does not hold; empty if all do.
@@ -83,7 +84,6 @@ class Links {
   void lost(Time now, OutLink& link);
   void begin_again(Time now, OutLink& link);
   OutLink* find(const Endpoint& to);
-  const OutLink* find(const Endpoint& to) const;
   // Null if there is no place for it.
   OutLink* get(const Endpoint& to);
 

@@ -167,6 +167,13 @@ struct Propose {
   static void fields(auto& m, auto& f) { f.rest(m.command); }
 };
 
+// The last field of a request and of its reply: the shard that made the request. Shard 0 adds no bytes, and no other
+// sends anything below shards_level. A reply has it at any level, because its sender may lag behind the log.
+void shard_field(auto& shard, auto& f) {
+  f.last(shard, ShardIndex{0});
+  f.demand(shard < max_shards);
+}
+
 inline constexpr std::size_t max_helpers = 32;
 // Writes of a strip that a member holds and that may still be rolled back; as many as an owner sends at a time, and one
 // by which it writes a decision down.
@@ -263,6 +270,7 @@ struct ObjectRequest {
   bool damaged = false;
   bool blocks = false;  // read: which blocks of the object are allocated, a bit for each, in place of what they hold
   bool trims = false;   // write, zero: on behalf of a trim; see StoreCall::trims
+  ShardIndex shard = 0;
   Payload payload;
 
   bool is_for_gateway() const { return op >= Op::in_flight; }
@@ -281,6 +289,7 @@ struct ObjectRequest {
     f.list(m.have, max_have);
     if (f.level >= reserve_level) f(m.keep_reserve);
     if (f.level >= trim_level) f(m.trims);
+    shard_field(m.shard, f);
     // Ranges are within one object; whoever handles the request may rely on it.
     f.demand(m.offset <= limits::object_size && m.length <= limits::object_size - m.offset);
     f.demand(m.strip <= max_strips && m.redundancy.data >= 1 && m.redundancy.data <= 15 && m.redundancy.parity <= 30);
@@ -330,6 +339,7 @@ struct ObjectReply {
   bool needs_room = false;    // this replica lacks objects that it has no space for
   bool journal_full = false;  // see StoreDone
   bool nearly_full = false;   // the rest of its space is kept for the writes of guests
+  ShardIndex shard = 0;
   ReceiptFlags receipts;
   Payload payload;
 
@@ -354,8 +364,19 @@ struct ObjectReply {
     if (f.level >= causes_level) f.choice(m.cause, Cause::damage);
     if (f.level >= retries_level) f(m.receipts);
     if (f.level >= cancel_level) f(m.nearly_full);
+    shard_field(m.shard, f);
   }
 };
+
+// The fields by which a reply finds its request.
+inline ObjectReply addressed_reply(const ObjectRequest& request) {
+  ObjectReply reply;
+  reply.id = request.id;
+  reply.asker = request.asker;
+  reply.vid = request.vid;
+  reply.shard = request.shard;
+  return reply;
+}
 
 // A client's request, from the gateway it came to, for the owner of the VDI. `oldest` is the lowest number the gateway
 // still waits for: the owner may forget what it knows of lower ones, and refuses them if they turn up late. It refuses
@@ -396,6 +417,7 @@ struct GatewayRequest {
   bool of_client = false;       // and not of a disk that shares something with this one
   bool of_heir = false;         // see IoRequest
   std::uint64_t watermark = 0;  // likewise
+  ShardIndex shard = 0;         // each shard numbers its own requests
   Payload payload;
 
   static void fields(auto& m, auto& f) {
@@ -406,6 +428,7 @@ struct GatewayRequest {
     if (f.level >= heirs_level) f(m.of_client);
     if (f.level >= layers_level) f(m.of_heir);
     if (f.level >= retries_level) f(m.watermark);
+    shard_field(m.shard, f);
     f.demand((m.op != Op::read && m.op != Op::write) || m.length <= limits::max_nbd_payload);
   }
 };
@@ -413,10 +436,12 @@ struct GatewayReply {
   std::uint64_t id = 0;
   Status status = Status::ok;
   Payload payload;
+  ShardIndex shard = 0;
 
   static void fields(auto& m, auto& f) {
     f(m.id);
     f.choice(m.status, last_status);
+    shard_field(m.shard, f);
   }
 };
 
@@ -483,8 +508,19 @@ struct QuietVdis {
     static void fields(auto& e, auto& f) { f(e.pool, e.known_as, e.load); }
   };
   std::vector<Entry> vdis;
+  ShardIndex shard = 0;
 
-  static void fields(auto& m, auto& f) { f.list(m.vdis, max_vdis); }
+  static void fields(auto& m, auto& f) {
+    f.list(m.vdis, max_vdis);
+    shard_field(m.shard, f);
+  }
+};
+
+// Follows the Hello on the connection of a shard other than 0, which carries only I/O. From shards_level on.
+struct FromShard {
+  ShardIndex shard = 0;
+
+  static void fields(auto& m, auto& f) { shard_field(m.shard, f); }
 };
 
 // From detours_level on; see core/peer/detours.hpp.
@@ -509,7 +545,7 @@ using Message =
     std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest, ObjectReply,
                  GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse, TrialRequest, TrialReply,
                  PermitRequest, PermitReply, QuietVdis, TrimsQuery, TrimsReply, HorizonQuery, HorizonPassed, Ping,
-                 Relayed, DigestRequest, DigestReply, ScanRequest, ScanReply, LogLost, LogWrittenOff>;
+                 Relayed, DigestRequest, DigestReply, ScanRequest, ScanReply, LogLost, LogWrittenOff, FromShard>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 

@@ -15,7 +15,7 @@ constexpr std::size_t max_hello_size = 256;
 void Receiver::make_room(std::size_t wanted) {
   const std::size_t size = std::max(wanted, introduced_ ? staging_size : strangers_staging_size);
   if (staging_.size() < size) {
-    Slice larger = pool_.allocate(size);
+    Slice larger = pool_->allocate(size);
     if (staged() > 0) std::memcpy(larger.mutable_data(), staging_.data() + begin_, staged());
     staging_ = std::move(larger);
   } else if (begin_ > 0 && staged() > 0) {
@@ -38,7 +38,7 @@ std::optional<FrameError> Receiver::decode_staged_header(FrameHeader& out) const
 void Receiver::begin_part() {
   part_left_ = frame_.payload_size;
   if (parts_) return;
-  parts_ = std::make_unique<Receiver>(pool_, can_);
+  parts_ = std::make_unique<Receiver>(*pool_, can_);
   parts_->introduced_ = parts_->is_for_parts_ = true;
 }
 
@@ -125,13 +125,13 @@ std::optional<Message> Receiver::parse() {
       begin_part();
       continue;
     }
-    if (frame_.payload_size > 0 && !pool_.has_room(frame_.payload_size)) {
+    if (frame_.payload_size > 0 && !pool_->has_room(frame_.payload_size)) {
       skip_left_ = frame_.payload_size;
       ++dropped_;
       continue;
     }
     in_payload_ = true;
-    payload_ = pool_.allocate(frame_.payload_size);
+    payload_ = pool_->allocate(frame_.payload_size);
     payload_filled_ = std::min<std::size_t>(staged(), frame_.payload_size);
     if (payload_filled_ > 0) {
       std::memcpy(payload_.mutable_data(), staging_.data() + begin_, payload_filled_);

@@ -23,7 +23,8 @@ namespace sd::peer {
 
 class Receiver {
  public:
-  explicit Receiver(BufferPool& pool, const Levels& can = {}) : pool_(pool), can_(can) {}
+  explicit Receiver(BufferPool& pool, const Levels& can = {}) : pool_(&pool), can_(can) {}
+  void use_pool(BufferPool& pool) { pool_ = &pool; }
 
   // Where the next bytes of the stream go; never empty.
   std::span<std::byte> buffer();
@@ -37,7 +38,7 @@ class Receiver {
 
  private:
   static constexpr std::size_t staging_size = 64u << 10, strangers_staging_size = 1u << 10;
-  BufferPool& pool_;
+  BufferPool* pool_;
   const Levels can_;
   Slice staging_;  // [begin_, end_) holds received bytes that were not consumed
   std::size_t begin_ = 0, end_ = 0;

@@ -24,7 +24,8 @@ class FairShare {
   static constexpr std::uint64_t piece_bytes = limits::piece_size;
 
   // Without `paces`, quiet VDIs are still reported to the other nodes.
-  FairShare(NodeId self, const cluster::State& state, bool paces) : state_(state), paces_(paces), board_(self, state) {}
+  FairShare(NodeId self, const cluster::State& state, bool paces, ShardIndex shard = 0)
+      : state_(state), paces_(paces), board_(self, state, shard) {}
 
   // The ticket under which `io` goes to the gateway now. Or 0: `io` was taken, and comes out as pieces.
   std::uint64_t admit(Time now, std::uint64_t ticket, IoRequest& io, Effects& out);

@@ -13,8 +13,8 @@ void QuietBoard::tick(Time now, const ByPool& own, Effects& out) {
   std::erase_if(reports_, [&](const auto& entry) { return now >= entry.second.expires; });
   quietest_.clear();
   for (const auto& [pool, entry] : own) rank(entry);
-  for (const auto& [node, report] : reports_)
-    if (node != self_)
+  for (const auto& [sender, report] : reports_)
+    if (sender != Sender(self_, shard_))
       for (const Entry& entry : report.content.vdis) rank(entry);
 }
 
@@ -26,6 +26,7 @@ void QuietBoard::publish(Time now, const ByPool& own, Effects& out) {
   published_ = own;
   publish_at_ = now + quiet_report_interval;
   peer::QuietVdis report;
+  report.shard = shard_;
   for (const auto& [pool, entry] : own) report.vdis.push_back(entry);
   for (const auto& [id, member] : state_.members)
     if (id == self_ || (state_.level >= pools_level && member.up && !member.witness))
@@ -33,12 +34,13 @@ void QuietBoard::publish(Time now, const ByPool& own, Effects& out) {
 }
 
 bool QuietBoard::on_report(Time now, NodeId from, const peer::QuietVdis& report) {
+  const Sender sender(from, report.shard);
   if (report.vdis.empty() || !state_.member(from)) {
-    reports_.erase(from);
+    reports_.erase(sender);
     return false;
   }
-  reports_[from] = {report, now + quiet_report_lifetime};
-  return reports_.begin()->first == from;
+  reports_[sender] = {report, now + quiet_report_lifetime};
+  return reports_.begin()->first == sender;
 }
 
 void QuietBoard::rank(const Entry& entry) {

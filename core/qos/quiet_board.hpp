@@ -1,4 +1,4 @@
-// Which VDIs with short queues are active in the cluster. Each node tells all others about its own, once a second and
+// Which VDIs with short queues are active in the cluster. Each shard tells all others about its own, once a second and
 // when one appears, leaves or halves its load. A lost or wrong report affects only speed.
 #pragma once
 #include <array>
@@ -14,7 +14,7 @@ class QuietBoard {
   using Entry = peer::QuietVdis::Entry;
   using ByPool = std::map<std::uint32_t, Entry>;
 
-  QuietBoard(NodeId self, const cluster::State& state) : self_(self), state_(state) {}
+  QuietBoard(NodeId self, const cluster::State& state, ShardIndex shard) : self_(self), shard_(shard), state_(state) {}
 
   // With this node's quietest VDI of each pool.
   void tick(Time now, const ByPool& own, Effects& out);
@@ -25,6 +25,7 @@ class QuietBoard {
   std::uint32_t quietest_beside(std::uint32_t pool, std::uint64_t known_as) const;
 
  private:
+  using Sender = std::pair<NodeId, ShardIndex>;
   struct Report {
     peer::QuietVdis content;
     Time expires = 0;
@@ -34,10 +35,11 @@ class QuietBoard {
   void rank(const Entry& entry);
 
   NodeId self_;
+  ShardIndex shard_;
   const cluster::State& state_;
   ByPool published_;
   Time publish_at_ = 0;
-  std::map<NodeId, Report> reports_;                        // this node's too
+  std::map<Sender, Report> reports_;                        // this node's too
   std::map<std::uint32_t, std::array<Entry, 2>> quietest_;  // by pool: two different VDIs; load 0: none
 };
 

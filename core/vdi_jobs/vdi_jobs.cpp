@@ -49,7 +49,7 @@ void VdiJobs::carry(Time now, Conversion& conversion, GatewayEffects& out) {
       errand.copy = Oid::data(vid, static_cast<std::uint32_t>(submission.request.offset / limits::object_size));
     const std::uint64_t ticket = errands_.insert(std::move(errand)) | errand_bit;
     const auto* vdi = state_.find(vid);
-    if (vdi && !vdi->deleting && vdi->owner == self_)
+    if (vdi && !vdi->deleting && owns(*vdi))
       host_.volume(now, vid, out).submit(now, ticket, std::move(submission.request), out.volume);
     else
       out.volume.done.push_back({ticket, Status::stale, {}});
@@ -60,7 +60,7 @@ void VdiJobs::carry(Time now, Conversion& conversion, GatewayEffects& out) {
 void VdiJobs::convert(Time now, GatewayEffects& out) {
   for (auto& [entry, conversion] : conversions_) {
     const auto* vdi = state_.disk(conversion->disk(), conversion->known_as());
-    if (vdi && vdi->owner == self_)
+    if (vdi && owns(*vdi))
       conversion->on_state(now, conversion_fx_);
     else
       conversion->give_up(conversion_fx_);
@@ -70,7 +70,7 @@ void VdiJobs::convert(Time now, GatewayEffects& out) {
   std::erase_if(conversions_, [&](const auto& entry) { return entry.second->over(); });
   if (!serving_) return;
   for (const Vid vid : state_.converting())
-    if (const auto* vdi = state_.find(vid); vdi->owner == self_) conversion(now, *vdi);
+    if (const auto* vdi = state_.find(vid); owns(*vdi)) conversion(now, *vdi);
 }
 
 void VdiJobs::flush_for(Time now, Errand errand, GatewayEffects& out) {
@@ -128,6 +128,7 @@ void VdiJobs::tick(Time now, GatewayEffects& out) {
 void VdiJobs::poll(Time now, GatewayEffects& out) {
   pass_barriers(true, out);
   reclaim(now, out);
+  if (shards_.here() != 0) return;
   adopt_unfinished(now, out);
   for (const Vid vid : unowned_conversions(state_))
     if (serving_ && is_adopter(vid)) host_.ask_for_ownership(now, *state_.find(vid), out);

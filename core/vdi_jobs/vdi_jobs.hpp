@@ -3,6 +3,7 @@
 #pragma once
 #include <boost/container/flat_map.hpp>
 
+#include "core/cluster/shard_map.hpp"
 #include "core/ownership/handover.hpp"
 #include "core/vdi_jobs/conversion.hpp"
 #include "core/vdi_jobs/cuts.hpp"
@@ -46,17 +47,21 @@ class VdiJobs {
   static constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket: the reply goes to on_done()
 
   // `volumes`, those of them that are `awake`, and `serving` are the host's, which keeps them up to date.
-  VdiJobs(NodeId self, BufferPool& pool, const cluster::State& state, const cluster::Placement& placement, Host& host,
-          const Volumes& volumes, const std::vector<Volume*>& awake, const bool& serving)
+  VdiJobs(NodeId self, BufferPool& pool, const cluster::State& state, const cluster::Placement& placement,
+          cluster::ShardMap& shards, Host& host, const Volumes& volumes, const std::vector<Volume*>& awake,
+          const bool& serving)
       : self_(self),
         pool_(pool),
         state_(state),
         placement_(placement),
+        shards_(shards),
         host_(host),
         volumes_(volumes),
         awake_(awake),
         serving_(serving) {}
 
+  // This node owns the entry, and this shard serves it.
+  bool owns(const cluster::Vdi& vdi) const { return vdi.owner == self_ && shards_.is_here(vdi); }
   // A held request waits for Host::route_waiting(). `asked_by`: the entry that made it; 0: a client or another node.
   bool held_by_cut(Time now, const IoRequest& request, std::uint64_t first_index, Vid asked_by, const cluster::Vdi& vdi,
                    GatewayEffects& out);
@@ -81,6 +86,7 @@ class VdiJobs {
   // Starts to move an entry that this node owns to another node; see Handover. False if that is not possible now.
   static constexpr std::size_t max_handovers = 4;
   bool hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out);
+  std::size_t handovers() const { return handovers_.size(); }
   // The handover is proposed, so the next owner may be serving.
   bool is_released(Vid vid) const;
   bool needs_volume(Vid vid) const;  // of an entry, even if that is idle
@@ -126,6 +132,7 @@ class VdiJobs {
   Conversion& conversion(Time now, const cluster::Vdi& disk);
   void carry(Time now, Conversion& conversion, GatewayEffects& out);
   bool takes_reserve(const Errand& errand) const;
+  bool waits_at_barrier(const cluster::Vdi& vdi) const;
   bool is_adopter(Vid vid) const;
   void flush_for(Time now, Errand errand, GatewayEffects& out);
   void reclaim(Time now, GatewayEffects& out);
@@ -139,6 +146,7 @@ class VdiJobs {
   BufferPool& pool_;
   const cluster::State& state_;
   const cluster::Placement& placement_;
+  cluster::ShardMap& shards_;
   Host& host_;
   const Volumes& volumes_;
   const std::vector<Volume*>& awake_;

@@ -16,7 +16,7 @@ bool VdiJobs::may_hand_over(const cluster::Vdi& vdi) const {
 
 bool VdiJobs::hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out) {
   const cluster::Vdi* vdi = state_.find(vid);
-  if (!serving_ || state_.level < owners_level || !vdi || vdi->owner != self_) return false;
+  if (!serving_ || state_.level < owners_level || !vdi || !owns(*vdi)) return false;
   if (handovers_.size() >= max_handovers || handovers_.contains(vid) || !may_hand_over(*vdi)) return false;
   const cluster::HandOver command{vid, vdi->known_as, state_.generation(vid), to};
   if (!cluster::may_commit(state_, command)) return false;

@@ -45,7 +45,7 @@ void VdiJobs::drive_scans(Time now, GatewayEffects& out) {
     }
     ++at;
     if (!serving_ || scan.request.epoch > state_.epoch() || !vdi || vdi->deleting) continue;
-    if (vdi->owner != self_) {
+    if (!owns(*vdi)) {
       if (!state_.is_up(vdi->owner))
         host_.ask_for_ownership(now, vdi->predecessor != 0 ? *state_.find(vdi->predecessor) : *vdi, out);
       continue;

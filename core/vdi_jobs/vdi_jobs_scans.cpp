@@ -26,7 +26,7 @@ bool VdiJobs::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& 
     // Never owned: never written. But what it shares has to move if it gets another redundancy.
     if (vdi.deleting || (vdi.owner == 0 && vdi.successor == 0)) continue;
     const auto* owner = state_.member(vdi.owner);
-    if (vdi.owner == self_) {
+    if (owns(vdi)) {
       Volume& v = host_.volume(now, vid, out);
       v.recover(now, budget, out.volume);
       if (!v.recovered()) complete = false;
@@ -40,7 +40,7 @@ bool VdiJobs::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& 
 
 // Only the last owner knew which objects it had trimmed. A scan finds them, as it does after a failure.
 bool VdiJobs::needs_scan_after_handover(const cluster::Vdi& vdi) const {
-  if (vdi.owner != self_ || vdi.deleting ||
+  if (!owns(vdi) || vdi.deleting ||
       vdi.handed_over < std::max(vdi.owner_index, cluster::current_period(state_, vdi.pool)))
     return false;
   const auto known = volumes_.find(vdi.vid);
@@ -53,6 +53,7 @@ void VdiJobs::scan_after_handovers(Time now, std::size_t budget, GatewayEffects&
   auto at = handovers.lower_bound(next_handed_over_);
   for (std::size_t looks = 0; at != handovers.end() && looks < handovers_looked_at_once; ++at, ++looks) {
     const cluster::Vdi& vdi = *state_.find(at->second);
+    if (vdi.owner == self_ && shards_.awaits_assignment(vdi)) return;
     if (needs_scan_after_handover(vdi)) {
       if (cluster::is_clean(state_, vdi) && !scans_.contains(vdi.vid))
         host_.volume(now, vdi.vid, out).recover(now, budget, out.volume);

@@ -6,12 +6,18 @@
 
 namespace sd {
 
+// Another shard of this node may lag behind the log, just like another node.
+bool VdiJobs::waits_at_barrier(const cluster::Vdi& vdi) const {
+  const bool awaits_self = shards_.count() > 1 && !SD_BUG(barrier_skips_shards) && !SD_BUG(group_without_barrier);
+  return awaits_self ? state_.barriers.contains(vdi.known_as) : cluster::waits_at_barrier(state_, vdi);
+}
+
 // A snapshot is complete when the writes are over that began before it, and durable: until then the disk that goes on
 // takes no others, and nobody else sees the snapshot.
 bool VdiJobs::held_by_cut(Time now, const IoRequest& request, std::uint64_t first_index, Vid asked_by,
                           const cluster::Vdi& vdi, GatewayEffects& out) {
   if (!state_.barriers.empty() && request.is_change() && !(SD_BUG(trim_passes_barrier) && request.is_trim()) &&
-      cluster::waits_at_barrier(state_, vdi))
+      waits_at_barrier(vdi))
     return true;
   if (vdi.frozen != 0 && !vdi.sealed) {
     // The disk that goes on may read it, but not ask whose its objects are, which writes under way may change.
@@ -31,7 +37,7 @@ bool VdiJobs::held_by_cut(Time now, const IoRequest& request, std::uint64_t firs
       if (above->unflushed && !SD_BUG(flush_skips_absent)) return wait_for(*above);
   const cluster::Vdi* parent = state_.find(vdi.parent);
   if (!parent || parent->sealed) return false;
-  if (parent->owner == self_ && goes_on_from(vdi, *parent))
+  if (owns(*parent) && goes_on_from(vdi, *parent))
     return cuts_.holds(parent->vid, flushes ? IoRequest::Kind::flush : request.kind);
   return wait_for(*parent);
 }
@@ -48,11 +54,11 @@ void VdiJobs::forget_cuts() {
   own_cuts_.clear();
   for (const std::set<Vid>* cuts : {&state_.unsealed(), &state_.unflushed()})
     for (const Vid vid : *cuts)
-      if (state_.find(vid)->owner == self_) own_cuts_.push_back(vid);
+      if (owns(*state_.find(vid))) own_cuts_.push_back(vid);
   cuts_.keep([&](Vid vid) {
     const cluster::Vdi* vdi = state_.find(vid);
     if (!vdi || vdi->created_index > cuts_seen_at_) return false;  // it may only have the same number
-    return vdi->owner == self_ && (state_.unsealed().contains(vid) || state_.unflushed().contains(vid));
+    return owns(*vdi) && (state_.unsealed().contains(vid) || state_.unflushed().contains(vid));
   });
   cuts_seen_at_ = state_.applied;
 }
@@ -65,7 +71,7 @@ void VdiJobs::advance_cuts(Time now, GatewayEffects& out) {
     const cluster::Vdi& vdi = *state_.find(vid);
     // One after the other: what is under way in the one before belongs to this one too.
     const cluster::Vdi* parent = state_.find(vdi.parent);
-    if (vdi.owner != self_ || (parent && !parent->sealed)) return;
+    if (!owns(vdi) || (parent && !parent->sealed)) return;
     const auto at = volumes_.find(vid);
     const bool changing = at != volumes_.end() && at->second->changing();
     const auto next = cuts_.advance(now, vid, changing);
@@ -93,10 +99,10 @@ void VdiJobs::reclaim(Time now, GatewayEffects& out) {
 
 void VdiJobs::reclaim(Time now, Vid hidden, GatewayEffects& out) {
   const cluster::Vdi* vdi = state_.hidden().contains(hidden) ? state_.find(hidden) : nullptr;
-  if (!vdi || !vdi->sealed || vdi->owner != self_) {
+  if (!vdi || !vdi->sealed || !owns(*vdi)) {
     reclaims_.erase(hidden);
     reclaiming_.erase(hidden);
-    if (vdi && vdi->owner != 0 && serving_) adopt(now, *vdi, out);
+    if (vdi && vdi->owner != 0 && serving_ && shards_.here() == 0) adopt(now, *vdi, out);
     return;
   }
   if (!serving_ || handovers_.contains(hidden)) return;
@@ -115,7 +121,7 @@ void VdiJobs::reclaim(Time now, Vid hidden, GatewayEffects& out) {
 
 void VdiJobs::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out) {
   const cluster::Vdi* vdi = state_.find(hidden);
-  if (!vdi || vdi->deleting || vdi->owner != self_) return;  // it is over at the next look
+  if (!vdi || vdi->deleting || !owns(*vdi)) return;  // it is over at the next look
   for (auto& [number, request] : from.requests) {
     if (request.kind == IoRequest::Kind::drop || request.kind == IoRequest::Kind::punch) {
       const std::uint64_t ticket = errands_.insert({hidden, number, Errand::For::reclaim}) | errand_bit;

@@ -1,5 +1,5 @@
 // Blocks of disks at their owner, for what this node cannot read from its own disk: objects of other nodes, and
-// erasure-coded ones. One cache serves all disks of a node. The blocks are in memory, or in a file (cache_file.hpp).
+// erasure-coded ones. One cache serves all VDIs of a shard. The blocks are in memory, or in a file (cache_file.hpp).
 //
 // Each block may lie in one of `ways` places, which its name tells. Of these the one goes that is expected to be read
 // last: RRIP (Jaleel et al., "High Performance Cache Replacement Using Re-Reference Interval Prediction", ISCA 2010).

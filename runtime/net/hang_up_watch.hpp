@@ -15,6 +15,7 @@ class HangUpWatch {
 
   // False if the system has no resources for it. Closing the socket ends the watch.
   bool watch(int fd, StreamId stream);
+  void unwatch(int fd);
   // Reports the hang-ups that have happened by now. One system call.
   void poll();
 

@@ -84,8 +84,11 @@ std::expected<std::unique_ptr<DiskDriver>, std::string> DiskDriver::create(DiskD
       log.info(uring.error());
   }
   if (!engine) engine = make_thread_engine(options.image ? image_threads : 2);
-  if (options.image) engine = make_image_engine(std::move(engine), options.ring != nullptr);
-  return std::make_unique<DiskDriver>(std::move(options), pool, std::move(log), std::move(engine));
+  const int for_syncs = options.image && options.ring ? options.image->open_for_syncs() : -1;
+  if (options.image) engine = make_image_engine(std::move(engine), for_syncs >= 0);
+  auto driver = std::make_unique<DiskDriver>(std::move(options), pool, std::move(log), std::move(engine));
+  driver->for_syncs_.fd = for_syncs;
+  return driver;
 }
 
 DiskDriver::DiskDriver(DiskDriverOptions options, BufferPool& pool, Log log, std::unique_ptr<DiskEngine> engine)
@@ -120,6 +123,7 @@ DiskDriver::~DiskDriver() {
 void DiskDriver::start(DiskOp&& op) { noted_.push_back(std::move(op)); }
 
 void DiskDriver::poll(std::vector<DiskDone>& done, std::size_t budget) {
+  if (noted_.empty() && in_flight_.empty() && !starved()) return;
   std::size_t spent = 0;
   if (starved() && now_ns() >= starved_until_) {
     noted_.insert(noted_.begin() + static_cast<std::ptrdiff_t>(next_noted_), std::make_move_iterator(starved_.begin()),

@@ -49,7 +49,7 @@ struct DiskDriverOptions {
   std::shared_ptr<const secure::DataKey> key = nullptr;      // null: nothing is encrypted
   std::shared_ptr<std::atomic<bool>> tree_wanted = nullptr;  // see FileCache::follow
   std::shared_ptr<ExtentImage> image = nullptr;              // null: a file store
-  // The reactor's ring, for a drive that has no other driver. Null: the driver has an engine of its own.
+  // The reactor's ring. Null: the driver has an engine of its own.
   std::shared_ptr<Uring> ring = nullptr;
 };
 
@@ -119,6 +119,7 @@ class DiskDriver {
   BufferPool& pool_;
   Log log_;
   FileCache files_;
+  OpenFile for_syncs_;  // see ExtentImage::open_for_syncs
   std::unique_ptr<DiskEngine> engine_;
   std::optional<secure::DataCipher> cipher_;
   std::vector<DiskOp> noted_, starved_;

@@ -29,6 +29,7 @@ void DiskDriver::begin_in_image(DiskTask* task, std::vector<DiskDone>& done) {
   if (op.kind == Kind::sync) {
     if (!task->image->needs_sync()) return finish(task, 0, done);
     task->call = DiskTask::Call::sync_image;
+    if (for_syncs_.fd >= 0) task->fd = for_syncs_.fd;
     return to_engine(task);
   }
   if (op.kind != Kind::read && op.kind != Kind::write && (op.kind != Kind::punch || op.file.kind != FileKind::extents))

@@ -1,7 +1,7 @@
 // The engine of a drive with an extent image. One sync runs at a time, and serves all that were waiting when it began.
 //
-// A discard is an ioctl, so it runs on a thread. So does a sync if the drive has a second driver, with which it shares
-// a lock. Each has a thread of its own: a slow discard delays no sync.
+// A discard is an ioctl, so it runs on a thread. So does a sync without the reactor's ring, which takes the image's
+// lock. Each has a thread of its own: a slow discard delays no sync.
 #include <sys/epoll.h>
 
 #include <algorithm>

@@ -218,6 +218,10 @@ int ExtentImage::sync() {
   return sync_error_;
 }
 
+int ExtentImage::open_for_syncs() const {
+  return ::open(fmt::format("/proc/self/fd/{}", fd()).c_str(), O_RDONLY | O_CLOEXEC);
+}
+
 int ExtentImage::note_sync(int error) {
   if (error == EINTR) return error;
   if (error != 0 && sync_error_ == 0) sync_error_ = error == EAGAIN ? EIO : error;  // callers would retry EAGAIN

@@ -59,7 +59,9 @@ class ExtentImage {
   // These return 0 or an errno value. The kernel reports a lost write to one sync only, whichever region it was in. So
   // syncs run one at a time, and all fail once one has.
   int sync();
-  // The result of a sync that the caller has made itself, on the only thread that syncs the image.
+  // A new open file, or -1. The kernel reports a lost write to each open file, so its syncs need no lock.
+  int open_for_syncs() const;
+  // The result of a sync of such a file.
   int note_sync(int error);
   int discard(Region range);
   bool can_discard() const { return discards_; }

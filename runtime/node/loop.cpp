@@ -18,10 +18,9 @@
 #include "runtime/node/data_directory.hpp"
 #include "runtime/node/extent_directory.hpp"
 #include "runtime/node/file_system.hpp"
-#include "runtime/node/store_thread.hpp"
-#include "runtime/node/stream_driver.hpp"
+#include "runtime/node/watched_disk.hpp"
+#include "runtime/node/worker_thread.hpp"
 #include "runtime/os/huge_pages.hpp"
-#include "runtime/os/polling.hpp"
 #include "runtime/os/service_manager.hpp"
 #include "runtime/os/watchdog.hpp"
 #include "runtime/secure/key_watch.hpp"
@@ -31,13 +30,8 @@ namespace sd::runtime {
 
 namespace {
 
-constexpr std::size_t disk_budget = 256u << 10;       // bytes of disk operations started before replies are sent
-constexpr Time turn_limit = milliseconds(1);          // then other streams and timers have their turn
-constexpr Time shared_turn_limit = microseconds(30);  // likewise, while a deep queue yields to a quiet guest
-constexpr Time socket_poll_interval = microseconds(3);
 constexpr auto stop_timeout = std::chrono::seconds(15);
 constexpr auto space_interval = std::chrono::seconds(1);
-constexpr auto look_interval = std::chrono::seconds(1);    // of the watchdog, no shorter than what wakes the loop
 constexpr auto hung_disk = std::chrono::seconds(5);        // what takes longer at the end is not waited for
 constexpr int joining_patience = 15, joining_repeat = 60;  // seconds: before the log says that it takes long, and then
 
@@ -50,12 +44,11 @@ BlockSource* block_source([[maybe_unused]] HugePages& pages) {
 }
 
 // One disk of the node, and its driver.
-struct OpenDisk {
+struct OpenDisk : WatchedDisk {
   OpenDisk(asio::io_context& io, std::unique_ptr<DiskDriver> d, std::string at,
            std::shared_ptr<DataDirectory> holds = {})
-      : path(std::move(at)), directory(std::move(holds)), driver(std::move(d)), event(io) {
-    if (driver->wait_fd() >= 0) event.assign(::dup(driver->wait_fd()));
-  }
+      : WatchedDisk(io, std::move(d)), path(std::move(at)), directory(std::move(holds)) {}
+  ~OpenDisk() { driver.reset(); }  // before the directory is unlocked
   // Nothing if the drive is gone. An extent store counts its free space itself.
   std::optional<UsableSpace> space() const {
     if (!image) return usable_space(path);
@@ -65,33 +58,41 @@ struct OpenDisk {
   std::string path;
   std::shared_ptr<DataDirectory> directory;  // of the first it is kept elsewhere
   std::shared_ptr<ExtentImage> image;
-  std::unique_ptr<DiskDriver> driver;
-  asio::posix::stream_descriptor event;
   std::uint64_t device_bytes = 0;  // that the label was last adjusted to
   Time grow_after = 0;
-  bool armed = false;
-  bool short_of_inodes = false;           // as the log said last
-  std::unique_ptr<DiskDriver> for_store;  // until a store loop takes it
-  StoreThread::Health of_store;           // as that loop told last
+  bool short_of_inodes = false;                // as the log said last
+  std::optional<DiskDriverOptions> for_store;  // until a worker takes it
+  WorkerThread::Health of_store;               // as that worker told last
 };
 
-// A store loop, from this side.
-struct OtherLoop {
-  OtherLoop(asio::io_context& io, unsigned number, BufferPool& pool)
-      : thread(number, pool), event(io, thread.reports().wait_fd()) {}
-  ~OtherLoop() { event.release(); }
-  StoreThread thread;
-  asio::posix::stream_descriptor event;
-  bool armed = false;
-  bool hangs = false;
-  std::vector<LoopOrder> unsent;
-};
+// Each file store of a data drive takes one of the loops for itself: see Disks::shard_for.
+LoopOptions with_shards(LoopOptions options) {
+  const auto file_stores =
+      std::ranges::count_if(options.further_disks, [](const auto& each) { return !each.second.image; });
+  const auto left = options.loops - (file_stores == 0 ? 0 : file_stores + 1);
+  options.node.shards = static_cast<ShardIndex>(std::clamp<std::ptrdiff_t>(left, 1, max_shards));
+  options.node.store_loops = static_cast<std::uint8_t>(std::min(options.loops - 1, 128));
+  return options;
+}
+
+// One for each shard that serves VDIs. They keep unused what a write-back returns: it is wanted again at once. One
+// request of the largest size is taken beyond each share, and what it needs from other nodes must still fit.
+std::deque<BufferPool> make_pools(const LoopOptions& options, HugePages& pages) {
+  const std::size_t shards = options.node.shards;
+  const std::size_t limit = std::max<std::size_t>(options.memory, (2 + 2 * shards) * limits::max_nbd_payload);
+  std::deque<BufferPool> pools;
+  while (pools.size() < shards) {
+    pools.emplace_back(options.node.max_dirty_bytes / shards + (32u << 20), limit, block_source(pages));
+    if (pools.size() > 1) pools.back().share_limit_with(pools.front());
+  }
+  return pools;
+}
 
 }  // namespace
 
-struct Loop::Impl {
+struct Loop::Impl final : ShardDriver::Thread {
   Impl(LoopOptions o, Log l)
-      : options(std::move(o)),
+      : options(with_shards(std::move(o))),
         log(std::move(l)),
         node(node_options(), pool, options.random_seed),
         streams(reactor, node, effects, pool, log) {
@@ -108,25 +109,24 @@ struct Loop::Impl {
 
   std::expected<void, std::string> open();
   int run();
-  void wait_for_work();
   void settle();
-  void perform();
-  void send();
-  void flush();
-  void arm_disks();
+  void perform(Effects& performing) override;
+  void on_store_order(const LoopOrder& order) override;
+  bool disks_pending() const override;
+  void poll_disks(std::vector<DiskDone>& done, std::size_t budget) override;
+  void send_datagrams() override {
+    if (datagrams) datagrams->flush();
+  }
   std::expected<void, std::string> open_disk(std::uint8_t number, Drive&& found, bool follows_cluster = true);
   std::expected<void, std::string> add_disk(std::uint8_t number, const DiskDriverOptions& driver,
                                             std::shared_ptr<DataDirectory> directory);
   std::expected<void, std::string> open_cache();
-  void pass_on(LoopOrder&& order);
-  bool exchange_with_loops();
-  void arm_loops();
+  WorkerThread& worker(ShardIndex index);
   void watch_disks();
   std::expected<void, std::string> plug(const Effects::Attach& wanted);
   void attach(const Effects::Attach& wanted);
   void detach(std::uint8_t number);
   void drop_retired();
-  bool disks_pending() const;
   void watch_space();
   void watch_signals();
   void watch_harmless_signals();
@@ -141,36 +141,30 @@ struct Loop::Impl {
   LoopOptions options;
   Log log;
   HugePages huge_pages;
-  // Keeps unused what an applied batch gives back: it is wanted again at once. Connections that end with the loop leave
-  // their handlers, and with them their buffers, to `io`.
-  // One request of the largest size is taken beyond each share, and what it needs from other nodes must still fit.
-  BufferPool pool{options.node.max_dirty_bytes + (32u << 20),
-                  std::max<std::size_t>(options.memory, 4 * limits::max_nbd_payload), block_source(huge_pages)};
+  // Connections that end with the loop leave their handlers, and with them their buffers, to `io`.
+  std::deque<BufferPool> pools = make_pools(options, huge_pages);
+  BufferPool& pool = pools.front();
+  ShardInboxes inboxes = make_inboxes(options.node);
   asio::io_context io{BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO};  // one thread runs it
-  std::optional<Watchdog> watchdog;                            // until everything else is gone
+  std::unique_ptr<Watchdog> watchdog;                          // until everything else is gone
   Reactor reactor{io, options.disk.engine != DiskEngineKind::threads};
-  Polling polling{options.poll};
-  Time poll_sockets_at = 0;
-  Effects effects, performing;
+  Effects effects;
   std::unique_ptr<CacheDirectory> cache;
   std::map<std::uint8_t, std::shared_ptr<OpenDisk>> disks;  // by FileId::disk
   std::vector<std::shared_ptr<OpenDisk>> retired;           // not used any more, and something is still under way
-  std::map<std::uint8_t, OtherLoop> loops;                  // each from its first store on
-  std::vector<LoopReport> reports;
   VhostDriver guests{io, effects, options.vhost};
   Node node;
   StreamDriver streams;
   std::optional<DatagramDriver> datagrams;  // the data plane, if there is one
-  std::vector<DiskDone> done;
-  asio::steady_timer space_timer{io}, stop_timer{io}, starved_timer{io};
-  Time deadline = never;  // of the next tick
-  bool starved_armed = false;
+  ShardDriver shard{{*this, node, effects, reactor, streams, guests, inboxes, log}, 0, options.poll};
+  std::map<ShardIndex, WorkerThread> workers;  // one that only runs stores starts with its first
+  bool worker_hangs = false;
+  asio::steady_timer space_timer{io}, stop_timer{io};
   asio::signal_set signals{io, SIGTERM, SIGINT}, harmless_signals{io, SIGHUP, SIGUSR1, SIGUSR2};
   bool stopping = false;
   std::optional<LogLine::Level> told_level;  // to the log
   bool told_secure = false;                  // to the inspector
   int joining_told_in = joining_patience;    // seconds
-  bool work_left = false;                    // settle gave others a turn before it was through
   int exit_code = -1;                        // -1: goes on
   bool after_error = false;                  // see BootMark
   secure::KeyWatch key_watch{"node " + to_string(options.node.address), options.key_paths, options.keys,
@@ -198,7 +192,7 @@ std::expected<void, std::string> Loop::Impl::open() {
   auto image = open_store(options.disk.directory, journal, first, log);
   if (!image) return std::unexpected(std::move(image.error()));
   options.disk.image = std::move(*image);
-  if (options.node.loops <= 1) options.disk.ring = reactor.ring();
+  options.disk.ring = reactor.ring();
   if (!options.drives.layout) options.disk.tree_wanted = std::make_shared<std::atomic<bool>>();
   if (auto ok = add_disk(0, options.disk, {}); !ok) return ok;
   if (auto ok = open_cache(); !ok) return ok;
@@ -224,12 +218,11 @@ std::expected<void, std::string> Loop::Impl::open() {
 }
 
 int Loop::Impl::run() {
-  watchdog.emplace(look_interval, static_cast<unsigned>(options.node.disk_patience / seconds(1)), [] {
-    end_at_once(
-        "sheep: the event loop has been blocked for longer than --disk-timeout, probably by a hung drive; this node "
-        "stops so that the others can take over\n",
-        exit_gave_up);
-  });
+  watchdog = make_shard_watchdog(options.node);
+  for (ShardIndex index = 1; index < options.node.shards; ++index) {
+    WorkerThread& started = worker(index);
+    if (cache) started.give(cache_file.disk, {*disks.at(cache_file.disk)->for_store, nullptr});
+  }
   watch_signals();
   watch_harmless_signals();
   watch_space();
@@ -252,10 +245,7 @@ int Loop::Impl::run() {
   if (options.started) options.started(log, inspector);
   settle();
   while (exit_code < 0) {
-    if (work_left)
-      reactor.poll();
-    else
-      wait_for_work();
+    shard.wait();
     settle();
   }
   streams.stop_accepting();
@@ -263,64 +253,19 @@ int Loop::Impl::run() {
   log.flush();
   // Whoever waits for a disk that hangs waits for ever, and so would everybody who is connected.
   const auto hangs = [](const std::shared_ptr<OpenDisk>& each) { return each->driver->oldest() >= hung_disk; };
-  if (std::ranges::any_of(retired, hangs) ||
-      std::ranges::any_of(loops, [](const auto& each) { return each.second.hangs; }) ||
+  if (std::ranges::any_of(retired, hangs) || worker_hangs ||
       std::ranges::any_of(disks, [&](const auto& each) { return hangs(each.second); }))
     end_at_once("", exit_code);
   return exit_code;
 }
 
-// Runs some handlers, unless a guest has a request first.
-void Loop::Impl::wait_for_work() {
-  const Time began = steady_now(), until = std::min(began + polling.window(), deadline);
-  for (Time now = began; now < until; now = steady_now()) {
-    // Looking at the guests' queues needs no system call, so it is done more often.
-    if (!node.polls_guests() || now >= poll_sockets_at) {
-      poll_sockets_at = now + socket_poll_interval;
-      if (reactor.poll()) return polling.waited(now - began);
-    }
-    if (node.guests_have_work()) return polling.waited(now - began);
-  }
-  if (node.let_guests_sleep())
-    reactor.wait(deadline);
-  else
-    reactor.poll();
-  polling.waited(steady_now() - began);
-}
-
-// Performs effects, hands back results, and performs what those ask for, until nothing is left that can be done without
-// waiting.
 void Loop::Impl::settle() {
   watchdog->beat();
-  work_left = false;
-  const Time began = steady_now();
-  for (auto& [number, loop] : loops) loop.thread.reports().stay_awake();
-  if (began >= deadline) node.tick(began, effects);
-  if (node.guests_have_work()) node.poll_guests(began, effects);
-  for (;;) {
-    perform();
-    const bool reported = exchange_with_loops();
-    if (disks_pending()) send();  // the other members write while this one does
-    done.clear();
-    for (const auto& [number, each] : disks) each->driver->poll(done, disk_budget);
-    if (!done.empty()) {
-      const Time now = steady_now();
-      for (DiskDone& d : done) node.on_disk(now, std::move(d), effects);
-    } else if (!reported) {
-      flush();
-      if (effects.empty() && !disks_pending()) break;
-    }
-    if (steady_now() - began > (node.has_quiet_guests() ? shared_turn_limit : turn_limit)) {
-      perform();
-      flush();
-      work_left = !effects.empty() || disks_pending();
-      break;
-    }
-  }
+  shard.take_turn();
   if (const Tenure tenure = node.tenure(); tenure != inspector.tenure()) inspector.set_tenure(tenure);
   if (!node.fatal().empty()) {
     remove_boot_mark(options.disk.directory);
-    perform();  // the log says why
+    shard.perform();  // the log says why
     if (options.node.security.node != 0 && exit_code != exit_gave_up)
       log.warning(
           "this node takes its id from its certificate: to rejoin as a new node, renew the certificate with --new-id "
@@ -333,49 +278,28 @@ void Loop::Impl::settle() {
     exit_code = 0;
     return;
   }
-  deadline = node.next_deadline();
-  arm_disks();
-  arm_loops();
+  for (const auto& [number, each] : disks) each->arm(shard);
 }
 
-// --- Store loops
+// --- Other shards
 
-void Loop::Impl::pass_on(LoopOrder&& order) {
-  OtherLoop& loop = loops.try_emplace(order.loop, io, order.loop, pool).first->second;
-  if (std::holds_alternative<LoopOrder::Open>(order.what)) {
-    OpenDisk& disk = *disks.at(order.disk);
-    loop.thread.give(order.disk, {disk.directory, std::move(disk.for_store)});
-  }
-  loop.unsent.push_back(std::move(order));
+WorkerThread& Loop::Impl::worker(ShardIndex index) {
+  return workers.try_emplace(index, options, index, index < pools.size() ? pools[index] : pool, inboxes, log)
+      .first->second;
 }
 
-// True: the node was told something.
-bool Loop::Impl::exchange_with_loops() {
-  bool reported = false;
-  for (auto& [number, loop] : loops) {
-    loop.thread.orders().send(loop.unsent);
-    if (!loop.thread.reports().take(reports)) continue;
-    node.on_reports(steady_now(), reports, effects);
-    reported = true;
-  }
-  return reported;
-}
-
-// Orders that find no room go at the next event: a loop that has so many will report.
-void Loop::Impl::arm_loops() {
-  for (auto& [number, loop] : loops) {
-    loop.thread.orders().send(loop.unsent);
-    if (!work_left) work_left = !loop.thread.reports().may_sleep();
-    if (std::exchange(loop.armed, true)) continue;
-    loop.event.async_wait(asio::posix::stream_descriptor::wait_read, [&one = loop](boost::system::error_code error) {
-      if (error) return;
-      one.armed = false;
-      one.thread.reports().on_readable();
-    });
-  }
+void Loop::Impl::on_store_order(const LoopOrder& order) {
+  const auto at = disks.find(order.disk);
+  if (at == disks.end() || !at->second->for_store) return;
+  OpenDisk& disk = *at->second;
+  worker(order.loop).give(order.disk, {*std::exchange(disk.for_store, {}), disk.directory, after_error});
 }
 
 // --- Disks
+
+void Loop::Impl::poll_disks(std::vector<DiskDone>& done, std::size_t budget) {
+  for (const auto& [number, each] : disks) each->driver->poll(done, budget);
+}
 
 bool Loop::Impl::disks_pending() const {
   return std::ranges::any_of(disks, [](const auto& each) { return each.second->driver->pending(); });
@@ -399,13 +323,8 @@ std::expected<void, std::string> Loop::Impl::add_disk(std::uint8_t number, const
   auto made = DiskDriver::create(driver, pool, log);
   if (!made) return std::unexpected(std::move(made.error()));
   auto disk = std::make_shared<OpenDisk>(io, std::move(*made), driver.directory, std::move(directory));
-  if (options.node.loops > 1 && number != cache_file.disk) {
-    made = DiskDriver::create(driver, pool, log);
-    if (!made) return std::unexpected(std::move(made.error()));
-    disk->for_store = std::move(*made);
-  }
-  for (DiskDriver* each : {disk->driver.get(), disk->for_store.get()})
-    if (each && after_error) each->rescue_cached_pages();
+  disk->for_store = driver;
+  if (after_error) disk->driver->rescue_cached_pages();
   disk->image = driver.image;
   if (driver.image) node.use_extents(number, driver.image->label().sizes);
   disks[number] = std::move(disk);
@@ -465,17 +384,13 @@ void Loop::Impl::drop_retired() {
   });
 }
 
-void Loop::Impl::perform() {
-  if (effects.empty()) return;
-  effects.swap(performing);  // what the node adds meanwhile is for the next round
+void Loop::Impl::perform(Effects& performing) {
   if (told_level != node.log_level()) log.set_level(told_level.emplace(node.log_level()));
   if (node.state().secure != told_secure) tell_trust();
   if (const auto& wanted = options.disk.tree_wanted; wanted && *wanted != node.state().tree)
     *wanted = node.state().tree;
-  for (const LogLine& line : performing.log) log.write(line.level, line.text);
   for (DiskOp& op : performing.disk)
     if (const auto at = disks.find(op.file.disk); at != disks.end()) at->second->driver->start(std::move(op));
-  for (LoopOrder& order : performing.orders) pass_on(std::move(order));
   for (const Effects::Attach& wanted : performing.attach) attach(wanted);
   for (const std::uint8_t number : performing.detach) detach(number);
   if (datagrams) {
@@ -487,42 +402,10 @@ void Loop::Impl::perform() {
       streams.dial(dial.stream, dial.to, dial.secure);
     else if (datagrams)
       datagrams->dial(dial.stream, dial.to, dial.key);
-  for (const StreamId id : performing.output) streams.note_output(id);
-  for (const StreamId id : performing.secure) streams.note_secure(id);
-  for (const StreamId id : performing.close) streams.note_close(id);
-  for (const StreamId id : performing.resume) streams.note_resume(id);
-  for (const StreamId id : performing.close) guests.close(id);
-  for (const StreamId id : performing.resume) guests.resume(id);
   if (datagrams) {
     for (const StreamId id : performing.output) datagrams->note_output(id);
     for (const StreamId id : performing.close) datagrams->note_close(id);
     for (const StreamId id : performing.resume) datagrams->note_resume(id);
-  }
-  performing.clear();
-}
-
-void Loop::Impl::send() {
-  guests.send_interrupts();
-  streams.send();
-  if (datagrams) datagrams->flush();
-}
-
-void Loop::Impl::flush() {
-  guests.send_interrupts();
-  streams.flush();
-  if (datagrams) datagrams->flush();
-}
-
-void Loop::Impl::arm_disks() {
-  for (const auto& [number, each] : disks) {
-    if (each->driver->starved() && !std::exchange(starved_armed, true)) {
-      starved_timer.expires_after(DiskDriver::starved_retry);
-      starved_timer.async_wait([this](boost::system::error_code) { starved_armed = false; });
-    }
-    if (each->armed || !each->event.is_open() || each->driver->in_flight() == 0) continue;
-    each->armed = true;
-    each->event.async_wait(asio::posix::stream_descriptor::wait_read,
-                           [one = each](boost::system::error_code) { one->armed = false; });
   }
 }
 
@@ -565,10 +448,10 @@ void Loop::Impl::update_space() {
 }
 
 void Loop::Impl::watch_disks() {
-  for (auto& [number, loop] : loops) {
-    loop.hangs = false;
-    for (const auto& [disk, health] : loop.thread.look()) {
-      loop.hangs = loop.hangs || std::chrono::nanoseconds(health.oldest) >= hung_disk;
+  worker_hangs = false;
+  for (auto& [index, thread] : workers) {
+    for (const auto& [disk, health] : thread.look()) {
+      worker_hangs = worker_hangs || std::chrono::nanoseconds(health.oldest) >= hung_disk;
       if (const auto at = disks.find(disk); at != disks.end()) at->second->of_store = health;
     }
   }
@@ -600,6 +483,7 @@ void Loop::Impl::watch_keys() {
     log.info("the keys have changed and were reloaded");
     options.keys = key_watch.keys();
     streams.use_keys(options.keys);
+    for (auto& [index, thread] : workers) thread.use_keys(options.keys);
     tell_trust();
   }
   const auto finding = key_watch.check(std::time(nullptr), inspector.http_certificate().get());
@@ -635,11 +519,7 @@ void Loop::Impl::tell_manager() {
 void Loop::Impl::answer(const Inspector::Answer& answer) {
   NodeMetrics metrics = node.metrics(steady_now());
   metrics.payload_limit = options.memory;
-  for (const auto& [number, each] : disks)
-    for (const Latencies& syncs : {each->driver->syncs(), each->of_store.syncs}) {
-      std::ranges::transform(metrics.disk_syncs.counts, syncs.counts, metrics.disk_syncs.counts.begin(), std::plus());
-      metrics.disk_syncs.sum_us += syncs.sum_us;
-    }
+  for (const auto& [number, each] : disks) (metrics.disk_syncs += each->driver->syncs()) += each->of_store.syncs;
   if (datagrams) {
     const datagram::Counters c = datagrams->counters();
     metrics.datagrams = {c.sent, c.received, c.lost, c.damaged + c.strange};

@@ -1,5 +1,5 @@
 // The event loop of a node: its buffers, its disks, its streams and its timer, all on the thread that calls `run`. With
-// NodeOptions::loops above 1 its stores have threads of their own (store_thread.hpp).
+// `loops` above 1 it starts the threads of the other shards (worker_thread.hpp).
 #pragma once
 #include <sys/types.h>
 
@@ -24,6 +24,7 @@ namespace sd::runtime {
 
 struct LoopOptions {
   NodeOptions node;
+  std::uint16_t loops = 1;  // 1 to 256; decides node.shards and node.store_loops
   std::uint64_t random_seed = 0;
   std::size_t memory = 1u << 30;  // of payload, all in all
   Time poll = 0;                  // the longest look for work before the loop sleeps (polling.hpp)

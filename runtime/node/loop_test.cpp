@@ -94,7 +94,7 @@ class LoopTest : public ::testing::TestWithParam<DiskEngineKind> {
     o.node.address = o.client = Endpoint::v4(127, 0, 0, 1, port_);
     o.node.local_only = true;
     o.node.journal_bytes = 32u << 20;
-    o.node.loops = loops_;
+    o.loops = loops_;
     o.random_seed = 1;
     o.poll = GetParam() == DiskEngineKind::uring ? microseconds(100) : 0;
     o.disk.directory = path_;
@@ -132,7 +132,7 @@ TEST_P(LoopTest, GreetsNbdClientsAndStopsCleanlyTwiceInARow) {
   EXPECT_TRUE(std::filesystem::exists(path_ + "/node")) << "the node keeps its identity";
 }
 
-TEST_P(LoopTest, WritesAndReadsThroughAStoreLoop) {
+TEST_P(LoopTest, WritesAndReadsThroughAnotherShard) {
   loops_ = 2;
   const auto use = [&] {
     auto node = ClientConnection::open(Endpoint::v4(127, 0, 0, 1, port_), 60'000);

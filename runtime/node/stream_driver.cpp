@@ -22,8 +22,7 @@
 #include "runtime/net/unix_listener.hpp"
 #include "runtime/node/file_cache.hpp"
 #include "runtime/node/send_batch.hpp"
-#include "runtime/node/stream_socket.hpp"
-#include "runtime/secure/channel.hpp"
+#include "runtime/node/stream_state.hpp"
 
 namespace sd::runtime {
 
@@ -86,32 +85,6 @@ void tune(int fd, int family) {
 
 }  // namespace
 
-struct StreamDriver::Stream {
-  Stream(Reactor& reactor, int fd, StreamId stream_id) : socket(reactor, fd), timer(reactor.io()), id(stream_id) {}
-  int fd() const { return socket.fd(); }
-
-  StreamSocket socket;
-  asio::steady_timer timer;  // of a dial, or of a close that waits for its output
-  StreamId id;
-  Endpoint dialed;  // none: the other side has dialed
-  bool connecting = false;
-  bool reading = false;     // a wait for input is under way, or a read is about to run
-  bool write_wait = false;  // the socket is full
-  bool noted = false;       // in to_write_
-  bool batched = false;     // write_together has taken some of its output
-  bool closing = false;     // the node has closed it; output is still being sent
-  bool gone = false;
-  bool watched = false;  // by hang_ups_
-  bool hung_up = false;  // the node has all its input
-
-  Endpoint from;                             // of the other side, for messages
-  bool undecided = false;                    // its first byte tells whether it is under TLS
-  bool secure = false;                       // dialled to be under TLS
-  bool begins_tls = false;                   // as soon as its output is sent
-  bool proved = false;                       // the handshake is done, and the node knows who it is
-  std::unique_ptr<secure::Channel> channel;  // null: plain
-};
-
 struct StreamDriver::Listener {
   Listener(asio::io_context& io, int fd, Service of, int socket_family)
       : descriptor(io, fd), timer(io), service(of), family(socket_family) {}
@@ -123,7 +96,7 @@ struct StreamDriver::Listener {
   bool paused = false;  // nothing is accepted until the timer ends
 };
 
-StreamDriver::StreamDriver(Reactor& reactor, Node& node, Effects& effects, BufferPool& pool, Log log)
+StreamDriver::StreamDriver(Reactor& reactor, Shard& node, Effects& effects, BufferPool& pool, Log log)
     : reactor_(reactor), io_(reactor.io()), node_(node), effects_(effects), pool_(pool), log_(std::move(log)) {}
 
 StreamDriver::~StreamDriver() {
@@ -216,7 +189,7 @@ void StreamDriver::accept_some(Listener& listener) {
 }
 
 void StreamDriver::adopt(int fd, const Listener& listener, const Endpoint& from) {
-  const StreamId id = node_.on_accept(steady_now(), listener.service, effects_, from);
+  const StreamId id = shard_zero().on_accept(steady_now(), listener.service, effects_, from);
   if (id == 0) {
     ::close(fd);
     return;
@@ -241,7 +214,7 @@ void StreamDriver::watch_seeds(const std::vector<Endpoint>& seeds) {
 bool StreamDriver::seed_report_due(const Endpoint& dialed) {
   const auto seed = std::ranges::find(seeds_, dialed, &Seed::dialed);
   const Time now = steady_now();
-  if (seed == seeds_.end() || now < seed->tell_at || node_.status(now).member) return false;
+  if (seed == seeds_.end() || now < seed->tell_at || shard_zero().status(now).member) return false;
   seed->tell_at = now + seed_repeat;
   return true;
 }
@@ -269,7 +242,7 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
   if (fd < 0) {
     log_.warning(fmt::format("cannot create a socket: {}", std::strerror(errno)));
     // The node must not hear of it inside its own call.
-    reactor_.defer([this, id] { node_.on_dialed(steady_now(), id, DialResult::failed, effects_); });
+    reactor_.defer([this, id] { shard_zero().on_dialed(steady_now(), id, DialResult::failed, effects_); });
     return;
   }
   tune(fd, address.ss_family);
@@ -285,7 +258,7 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
     reactor_.defer([this, stream, result] {
       if (stream->gone) return;
       forget(stream);
-      node_.on_dialed(steady_now(), stream->id, result, effects_);
+      shard_zero().on_dialed(steady_now(), stream->id, result, effects_);
     });
     return;
   }
@@ -294,7 +267,7 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
     if (error || stream->gone || !stream->connecting) return;
     complain_of_seed(stream->dialed, "cannot be reached: no reply");
     forget(stream);
-    node_.on_dialed(steady_now(), stream->id, DialResult::failed, effects_);
+    shard_zero().on_dialed(steady_now(), stream->id, DialResult::failed, effects_);
   });
   stream->socket.wait_write([this, stream] {
     if (!stream->gone) on_connected(stream);
@@ -311,11 +284,11 @@ void StreamDriver::on_connected(const StreamPtr& stream) {
   if (error != 0) {
     complain_of_seed(stream->dialed, fmt::format("cannot be reached: {}", std::strerror(error)));
     forget(stream);
-    node_.on_dialed(steady_now(), stream->id, error == ECONNREFUSED ? DialResult::refused : DialResult::failed,
-                    effects_);
+    shard_zero().on_dialed(steady_now(), stream->id, error == ECONNREFUSED ? DialResult::refused : DialResult::failed,
+                           effects_);
     return;
   }
-  node_.on_dialed(steady_now(), stream->id, DialResult::connected, effects_);
+  shard_zero().on_dialed(steady_now(), stream->id, DialResult::connected, effects_);
   wait_read(stream);
 }
 
@@ -373,7 +346,7 @@ void StreamDriver::read(const StreamPtr& stream) {
 void StreamDriver::on_hang_up(StreamId id) {
   constexpr std::size_t piece = 64u << 10;
   const StreamPtr stream = find(id);
-  if (!stream || stream->closing) return;
+  if (!stream || stream->closing || !node_.output(id)) return;  // without output it is moving to another shard
   // Nothing was asked for yet, and reading finds the reason for a failed TLS handshake.
   if (stream->channel && !stream->proved) return;
   stream->hung_up = true;
@@ -543,7 +516,7 @@ void StreamDriver::end(const StreamPtr& stream, bool in_order) {
   const bool connecting = stream->connecting;
   forget(stream);
   if (connecting)
-    node_.on_dialed(steady_now(), stream->id, DialResult::failed, effects_);
+    shard_zero().on_dialed(steady_now(), stream->id, DialResult::failed, effects_);
   else
     node_.on_closed(steady_now(), stream->id, effects_, in_order);
 }
@@ -632,7 +605,7 @@ bool StreamDriver::shake_hands(const StreamPtr& stream) {
   if (stream->connecting) {
     stream->timer.cancel();
     stream->connecting = false;
-    node_.on_dialed(steady_now(), stream->id, DialResult::connected, effects_);
+    shard_zero().on_dialed(steady_now(), stream->id, DialResult::connected, effects_);
   }
   return true;
 }

@@ -33,8 +33,8 @@ namespace asio = boost::asio;
 
 class StreamDriver {
  public:
-  // All references must outlive the driver.
-  StreamDriver(Reactor& reactor, Node& node, Effects& effects, BufferPool& pool, Log log);
+  // All references must outlive the driver. Only the driver of a Node listens and dials.
+  StreamDriver(Reactor& reactor, Shard& node, Effects& effects, BufferPool& pool, Log log);
   ~StreamDriver();  // closes everything; tells the node nothing
 
   // The error is a sentence for the user. Accepting begins with `accept_all`.
@@ -55,6 +55,9 @@ class StreamDriver {
   void watch_seeds(const std::vector<Endpoint>& seeds);
 
   void dial(StreamId id, const Endpoint& to, bool secure);
+  // Moves a stream to the driver of another shard. It is null if the stream has ended.
+  std::shared_ptr<void> release(StreamId id);
+  void adopt(StreamId id, const std::shared_ptr<void>& released);
   void note_output(StreamId id);
   void note_close(StreamId id);
   void note_resume(StreamId id);
@@ -66,6 +69,7 @@ class StreamDriver {
 
  private:
   struct Stream;
+  struct Released;
   struct Listener;
   struct Seed {
     Endpoint dialed;  // its peer port
@@ -73,6 +77,7 @@ class StreamDriver {
   };
   using StreamPtr = std::shared_ptr<Stream>;
 
+  Node& shard_zero() { return dynamic_cast<Node&>(node_); }
   StreamPtr find(StreamId id) const;
   void adopt(int fd, const Listener& listener, const Endpoint& from);
   void accept_some(Listener& listener);
@@ -106,7 +111,7 @@ class StreamDriver {
 
   Reactor& reactor_;
   asio::io_context& io_;
-  Node& node_;
+  Shard& node_;
   Effects& effects_;
   BufferPool& pool_;
   Log log_;

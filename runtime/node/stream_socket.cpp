@@ -29,6 +29,21 @@ void StreamSocket::close() {
   descriptor_.reset();
 }
 
+int StreamSocket::release(std::vector<std::byte>& unread) {
+  reactor_.end(readable_);
+  reactor_.end(writable_);
+  take_result();
+  unread.assign(ahead_.begin(), ahead_.end());
+  if (descriptor_) descriptor_->release();
+  return std::exchange(fd_, -1);
+}
+
+void StreamSocket::put_back(std::span<const std::byte> unread) {
+  if (unread.empty()) return;
+  buffer_ = std::make_unique_for_overwrite<std::byte[]>(read_ahead_bytes);
+  ahead_ = {buffer_.get(), std::ranges::copy(unread, buffer_.get()).out};
+}
+
 void StreamSocket::wait_in_asio(Descriptor::wait_type type, Reactor::Handler handler) {
   descriptor_->async_wait(type, [ready = std::move(handler)](boost::system::error_code error) mutable {
     if (!error) ready();

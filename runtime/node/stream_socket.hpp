@@ -29,6 +29,9 @@ class StreamSocket {
   // Until the next `wait_read`, `receive` returns all that has arrived.
   void end_read_ahead();
   void close();
+  // Gives up the descriptor, and the bytes that were read ahead.
+  int release(std::vector<std::byte>& unread);
+  void put_back(std::span<const std::byte> unread);  // from `release`, into a new socket
 
  private:
   using Descriptor = boost::asio::posix::stream_descriptor;

@@ -9,16 +9,32 @@
 
 namespace sd::runtime {
 
+// Wakes the thread that reads some mailboxes. A system call is made only if it sleeps.
+class Doorbell {
+ public:
+  Doorbell() = default;
+  ~Doorbell() { ::close(event_); }
+  Doorbell(const Doorbell&) = delete;
+  Doorbell& operator=(const Doorbell&) = delete;
+
+  // For a sender, after each batch.
+  void ring() {
+    if (asleep_.load() && asleep_.exchange(false)) ::eventfd_write(event_, 1);
+  }
+  // The receiver says this before its last look at the mailboxes. It then waits for a read of `fd`.
+  void set_asleep(bool asleep) { asleep_.store(asleep); }
+  int fd() const { return event_; }  // negative: the process is out of descriptors
+
+ private:
+  const int event_ = ::eventfd(0, EFD_CLOEXEC);
+  std::atomic<bool> asleep_{false};
+};
+
 // Vectors are swapped in and out, so in steady state nothing is allocated. (Boost.Lockfree's queues copy what they
-// carry.) A system call is made only for a receiver that sleeps.
+// carry.)
 template <typename T>
 class Mailbox {
  public:
-  Mailbox() = default;
-  ~Mailbox() { ::close(event_); }
-  Mailbox(const Mailbox&) = delete;
-  Mailbox& operator=(const Mailbox&) = delete;
-
   // --- The sender's
 
   // Takes all of `batch`. False: it is full and has taken nothing; try again soon.
@@ -28,10 +44,8 @@ class Mailbox {
     if (at - taken_.load() == batches_.size()) return false;
     batches_[at % batches_.size()].swap(batch);
     sent_.store(at + 1);
-    if (asleep_.exchange(false)) wake();
     return true;
   }
-  void wake() { ::eventfd_write(event_, 1); }
 
   // --- The receiver's
 
@@ -44,23 +58,12 @@ class Mailbox {
     taken_.store(at + 1);
     return true;
   }
-  // True: nothing is here, and wait_fd() becomes readable when something comes.
-  bool may_sleep() {
-    asleep_.store(true);
-    return taken_.load() == sent_.load();
-  }
-  void stay_awake() { asleep_.store(false); }
-  int wait_fd() const { return event_; }  // negative: the process is out of descriptors
-  void on_readable() {
-    eventfd_t count = 0;
-    ::eventfd_read(event_, &count);
-  }
+  bool empty() const { return taken_.load() == sent_.load(); }
 
  private:
-  const int event_ = ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   std::array<std::vector<T>, 32> batches_;
-  std::atomic<std::size_t> sent_{0}, taken_{0};
-  std::atomic<bool> asleep_{false};
+  alignas(64) std::atomic<std::size_t> sent_{0};
+  alignas(64) std::atomic<std::size_t> taken_{0};
 };
 
 }  // namespace sd::runtime

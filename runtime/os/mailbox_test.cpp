@@ -1,7 +1,6 @@
 #include "runtime/os/mailbox.hpp"
 
 #include <gtest/gtest.h>
-#include <poll.h>
 
 #include <thread>
 
@@ -12,16 +11,19 @@ namespace mailbox_test {
 TEST(Mailbox, CarriesEverythingInOrderToAReceiverThatSleeps) {
   constexpr int count = 20000;
   Mailbox<int> box;
+  Doorbell bell;
   const std::jthread sender([&] {
     std::vector<int> batch;
-    for (int i = 0; i < count; ++i)
+    for (int i = 0; i < count; ++i) {
       for (batch.push_back(i); !box.send(batch);) std::this_thread::yield();
+      bell.ring();
+    }
   });
   std::vector<int> batch;
   for (int next = 0; next < count;) {
-    pollfd wait{box.wait_fd(), POLLIN, 0};
-    if (box.may_sleep() && ::poll(&wait, 1, -1) > 0) box.on_readable();
-    box.stay_awake();
+    bell.set_asleep(true);
+    if (eventfd_t rings = 0; box.empty()) ::eventfd_read(bell.fd(), &rings);
+    bell.set_asleep(false);
     while (box.take(batch))
       for (const int got : batch) EXPECT_EQ(got, next++);
   }

@@ -74,7 +74,7 @@ int Channel::take(BIO* bio, char* to, std::size_t size, std::size_t* taken) {
 int Channel::put(BIO* bio, const char* from, std::size_t size, std::size_t* put) {
   auto& channel = *static_cast<Channel*>(BIO_get_data(bio));
   BIO_clear_retry_flags(bio);
-  if (channel.out_.empty()) channel.out_ = channel.pool_.allocate(out_size);
+  if (channel.out_.empty()) channel.out_ = channel.pool_->allocate(out_size);
   *put = std::min(size, channel.out_.size() - channel.out_end_);
   if (*put == 0) {
     BIO_set_retry_write(bio);
@@ -86,7 +86,7 @@ int Channel::put(BIO* bio, const char* from, std::size_t size, std::size_t* put)
 }
 
 Channel::Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool, std::uint64_t records_per_key)
-    : keys_(std::move(keys)), pool_(pool), side_(side), key_limit_bytes_(records_per_key * max_record) {
+    : keys_(std::move(keys)), pool_(&pool), side_(side), key_limit_bytes_(records_per_key * max_record) {
   ssl_ = SSL_new(side != Side::client ? keys_->server_context() : keys_->client_context());
   BIO* bio = ssl_ ? BIO_new(memory()) : nullptr;
   if (!bio) {
@@ -158,7 +158,7 @@ Channel::State Channel::advance() {
 }
 
 std::span<std::byte> Channel::receive_buffer() {
-  if (in_.empty()) in_ = pool_.allocate(in_size);
+  if (in_.empty()) in_ = pool_->allocate(in_size);
   if (in_begin_ == in_end_) in_begin_ = in_end_ = 0;
   return {in_.mutable_data() + in_end_, in_.size() - in_end_};
 }

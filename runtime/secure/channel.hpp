@@ -33,6 +33,7 @@ class Channel {
 
   // The pool must outlive the channel. Only tests lower `records_per_key`.
   Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool, std::uint64_t records_per_key = 1u << 23);
+  void use_pool(BufferPool& pool) { pool_ = &pool; }
   ~Channel();
   Channel(const Channel&) = delete;
   Channel& operator=(const Channel&) = delete;
@@ -71,7 +72,7 @@ class Channel {
   void fail_because(std::string reason);
 
   std::shared_ptr<const Keys> keys_;
-  BufferPool& pool_;
+  BufferPool* pool_;
   const Side side_;
   const std::uint64_t key_limit_bytes_;
   std::uint64_t key_used_bytes_ = 0;  // charged to the current sending key

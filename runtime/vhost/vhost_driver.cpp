@@ -38,7 +38,8 @@ vhost::Result<> VhostDriver::listen(const std::string& name) {
 }
 
 void VhostDriver::remove(const std::string& name) {
-  if (listeners_.erase(name) > 0) ::unlink(path_of(name).c_str());
+  // The name goes first: another shard may take it as soon as nobody listens.
+  if (const auto listener = listeners_.extract(name)) ::unlink(path_of(name).c_str());
 }
 
 void VhostDriver::accept(const std::string& name) {

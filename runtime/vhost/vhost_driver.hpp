@@ -1,4 +1,4 @@
-// Listens on a node's vhost-user sockets, and passes its guests' messages and kicks to the node. Used by one thread.
+// Listens on a shard's vhost-user sockets, and passes its guests' messages and kicks to it. Used by one thread.
 #pragma once
 #include <map>
 
@@ -17,7 +17,7 @@ class VhostDriver final : public vhost::SocketDirectory {
   VhostDriver(const VhostDriver&) = delete;
   VhostDriver& operator=(const VhostDriver&) = delete;
   ~VhostDriver();
-  void serve(Node& node) { node_ = &node; }  // call it first
+  void serve(Shard& node) { node_ = &node; }  // call it first
 
   std::string path_of(const std::string& name) const override { return options_.directory + "/" + name; }
   vhost::Result<> listen(const std::string& name) override;
@@ -46,7 +46,7 @@ class VhostDriver final : public vhost::SocketDirectory {
   boost::asio::io_context& io_;
   Effects& effects_;
   const VhostOptions options_;
-  Node* node_ = nullptr;
+  Shard* node_ = nullptr;
   PendingSignals signals_;
   std::map<std::string, Listener> listeners_;
   std::map<StreamId, Connection> connections_;

@@ -96,32 +96,32 @@ std::uint64_t Checkers::oldest_index() const {
 }
 
 void Checkers::check_one_server(const NodeMachine& machine, const Node::Standing& status) {
-  if (!status.serving) return;
-  for (const auto& [vid, vdi] : machine.node()->state().vdis) {
-    if (vdi.owner != status.id || vdi.deleting) continue;
-    if (vdi.is_disk())
-      for (const auto& guest : world_.guests) guest->served(vdi.name, vdi.owner_since);
-    for (const auto& other : world_.nodes) {
-      if (other->id() == machine.id() || !other->running()) continue;
-      const cluster::Vdi* theirs = other->node()->state().find(vid);
+  // Nothing can stop a liar from announcing that it has left, and serving on.
+  const auto has_left = [&](const NodeMachine& liar, const cluster::State& observed) {
+    return world_.evil && world_.evil->lies() && liar.id() == world_.evil->node() && !observed.is_up(world_.evil->id());
+  };
+  const auto compare = [&](const NodeMachine::Serving& mine, const cluster::Vdi& vdi, const NodeMachine& other) {
+    for (const auto& [shard, state] : other.serving_shards()) {
+      const cluster::Vdi* theirs = state.find(vdi.vid);
       if (!theirs || theirs->owner == vdi.owner || theirs->created_index != vdi.created_index) continue;
-      const Node::Standing there = other->standing();
-      // Nothing can stop a liar from announcing that it has left, and serving on.
-      const auto has_left = [&](const NodeMachine& liar, const NodeMachine& observer) {
-        if (!world_.evil || !world_.evil->lies() || liar.id() != world_.evil->node()) return false;
-        const cluster::Member* member = observer.node()->state().member(world_.evil->id());
-        return !member || !member->up;
-      };
-      if (has_left(*other, machine) || has_left(machine, *other)) continue;
+      if (has_left(other, mine.state) || has_left(machine, state)) continue;
       // An owner that has handed the VDI over may not have heard yet that the log has applied that.
-      if (there.serving && theirs->owner == there.id && NodeInvariants::serves(*machine.node(), vid) &&
-          NodeInvariants::serves(*other->node(), vid))
-        world_.fail(Violation::Class::safety, "two nodes serve volume " + std::to_string(vid) +
+      if (NodeInvariants::serves(mine.shard, vdi.vid) && NodeInvariants::serves(shard, vdi.vid))
+        world_.fail(Violation::Class::safety, "two nodes serve volume " + std::to_string(vdi.vid) +
                                                   " at one time: " + machine.name() + ", owner since log index " +
-                                                  std::to_string(vdi.owner_index) + ", and " + other->name() +
+                                                  std::to_string(vdi.owner_index) + ", and " + other.name() +
                                                   ", owner since " + std::to_string(theirs->owner_index));
     }
-  }
+  };
+  for (const NodeMachine::Serving& mine : machine.serving_shards())
+    for (const auto& [vid, vdi] : mine.state.vdis) {
+      if (vdi.owner != status.id || vdi.deleting) continue;
+      if (vdi.is_disk())
+        for (const auto& guest : world_.guests) guest->served(vdi.name, vdi.owner_since);
+      for (const auto& other : world_.nodes)
+        if (other->id() != machine.id() && other->running() && other->may_differ_from(mine.state))
+          compare(mine, vdi, *other);
+    }
 }
 
 void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {

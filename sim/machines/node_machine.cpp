@@ -94,6 +94,7 @@ void NodeMachine::start() {
   node_ = std::make_unique<Node>(options_, world_.pool, random_seed);
   if (wall_offset_ != 0) set_wall_clock(wall_clock());
   invariants_ = {};
+  start_shards();
   if (world_.evil && world_.evil->node() == id_)
     liar_ = std::make_unique<Liar>(*world_.evil, world_.decisions, world_.pool, *node_);
   start_data_plane();
@@ -110,10 +111,10 @@ void NodeMachine::die(bool power) {
     disks_used_last_ = disks_in_use();
     data_plane_.reset();
     liar_.reset();
+    shards_.reset();
     node_.reset();
     guest_links_.clear();
     sockets.names.clear();
-    loops_.clear();
     effects_.clear();
     secured_.clear();
     to_secure_.clear();
@@ -242,7 +243,7 @@ void NodeMachine::on_disk_done(const Event& event) {
   DiskDone done = disk.finish(event.b);
   world_.hash.fold(done.tag);
   world_.hash.fold(static_cast<std::uint64_t>(done.status) << 32 | done.data.size());
-  if (give_to_loop(done)) return;
+  if (give_to_worker(event.b, done)) return;
   if (paused_until_ > now()) {
     held_.push_back(std::move(done));
     if (tick_at_ != paused_until_) {
@@ -278,7 +279,7 @@ void NodeMachine::dialed(StreamId stream, DialResult result) {
 
 std::span<std::byte> NodeMachine::receive_buffer(StreamId stream) {
   const auto at = secured_.find(stream);
-  return at == secured_.end() ? node_->receive_buffer(stream) : at->second.channel.receive_buffer();
+  return at == secured_.end() ? shard(shard_of(stream)).receive_buffer(stream) : at->second.channel.receive_buffer();
 }
 
 void NodeMachine::received(StreamId stream, std::size_t bytes) {
@@ -286,42 +287,48 @@ void NodeMachine::received(StreamId stream, std::size_t bytes) {
     at->second.channel.received(bytes);
     return go_on_secure(stream);
   }
-  after_call(8, node_->on_received(local(now()), stream, bytes, effects_));
+  const ShardIndex index = shard_of(stream);
+  after_call(8, shard(index).on_received(local(now()), stream, bytes, effects_), index);
 }
 
 OutQueue* NodeMachine::said(StreamId stream) {
-  OutQueue* truth = node_->output(stream);
+  OutQueue* truth = shard(shard_of(stream)).output(stream);
   return liar_ && truth ? &liar_->twist(stream, *truth, local(now())) : truth;
 }
 
 void NodeMachine::forget(StreamId stream) {
+  place(stream, 0);
   secured_.erase(stream);
   if (liar_) liar_->forget(stream);
 }
 
 OutQueue* NodeMachine::output(StreamId stream) {
   const auto at = secured_.find(stream);
-  if (at == secured_.end()) return node_->output(stream);
+  if (at == secured_.end()) return shard(shard_of(stream)).output(stream);
   FakeChannel& channel = at->second.channel;
   if (channel.state() == FakeChannel::State::open)
     if (OutQueue* plain = said(stream)) channel.write(*plain);
   return &channel.output();
 }
 
-void NodeMachine::drained(StreamId stream) { after_call(9, node_->on_drained(local(now()), stream, effects_)); }
+void NodeMachine::drained(StreamId stream) {
+  const ShardIndex index = shard_of(stream);
+  after_call(9, shard(index).on_drained(local(now()), stream, effects_), index);
+}
 
 void NodeMachine::hung_up(StreamId stream, std::vector<std::byte> rest) {
-  node_->on_hung_up(local(now()), stream, std::move(rest), effects_);
-  after_step(10);
+  shard(shard_of(stream)).on_hung_up(local(now()), stream, std::move(rest), effects_);
+  after_step(10, shard_of(stream));
 }
 
 void NodeMachine::closed(StreamId stream, bool in_order) {
   const auto at = secured_.find(stream);
   const bool unknown = at != secured_.end() && at->second.dialled;
+  const ShardIndex index = shard_of(stream);
   forget(stream);
   if (unknown) return dialed(stream, DialResult::failed);
-  node_->on_closed(local(now()), stream, effects_, in_order);
-  after_step(10);
+  shard(index).on_closed(local(now()), stream, effects_, in_order);
+  after_step(10, index);
 }
 
 bool NodeMachine::doomed() {
@@ -334,20 +341,21 @@ bool NodeMachine::doomed() {
   return true;
 }
 
-bool NodeMachine::start_all(std::vector<DiskOp>& ops) {
+bool NodeMachine::start_all(std::vector<DiskOp>& ops, ShardIndex index) {
   for (DiskOp& op : ops) {
     if (doomed()) return false;
     if (world_.tracing()) world_.trace(name_, "disk " + describe(op));
     world_.hash.fold(op.offset ^ op.file.id << 8 ^ static_cast<std::uint64_t>(op.kind) << 60);
     const auto started = disk.start(now(), std::move(op));
+    if (shards_) note_disk_op(started.slot, index);
     world_.events.push({started.done_at, id_, started.slot, incarnation_, EventKind::disk_done, 0});
   }
   return true;
 }
 
-void NodeMachine::perform() {
-  if (!start_all(effects_.disk)) return;
-  for (LoopOrder& order : effects_.orders) send(std::move(order));
+void NodeMachine::perform(ShardIndex index) {
+  if (!start_all(effects_.disk, index)) return;
+  if (shards_) send_messages(index);
   if (data_plane_) {
     for (const StreamId stream : effects_.keys) data_plane_->add_key(stream, false);
     data_plane_->ended_keys.insert(data_plane_->ended_keys.end(), effects_.ended_keys.begin(),
@@ -378,6 +386,7 @@ void NodeMachine::perform() {
   std::vector<StreamId> ended;
   for (const StreamId stream : effects_.close) {
     if (doomed()) return;
+    if (!is_at(stream, index)) continue;
     if (guest_links_.erase(stream) > 0 || world_.network.close(id_, stream)) ended.push_back(stream);
     if (data_plane_) data_plane_->to_close.push_back(stream);
     forget(stream);
@@ -394,8 +403,8 @@ void NodeMachine::perform() {
   effects_.clear();
   if (ended.empty() && plugged.empty()) return;
   for (const Effects::Attach& drive : plugged) attach(drive);
-  for (const StreamId stream : ended) node_->on_closed(local(now()), stream, effects_);
-  after_step(10);
+  for (const StreamId stream : ended) shard(index).on_closed(local(now()), stream, effects_);
+  after_step(10, index);
 }
 
 // A node logs the loss of a drive, whatever its cause.
@@ -439,7 +448,7 @@ static constexpr const char* step_names[] = {"",
                                              "found anew",
                                              "disk delay",
                                              "datagram",
-                                             "a store loop's report",
+                                             "messages of another shard",
                                              "guests' requests"};
 
 void NodeMachine::note_step(unsigned kind) {
@@ -456,17 +465,18 @@ void NodeMachine::note_step(unsigned kind) {
     world_.fail(Violation::Class::liveness, name_ + " takes steps without end, and no time passes");
 }
 
-void NodeMachine::after_call(unsigned kind, bool reached_machines) {
-  if (reached_machines) return after_step(kind);
+void NodeMachine::after_call(unsigned kind, bool reached_machines, ShardIndex index) {
+  if (reached_machines) return after_step(kind, index);
   SD_ASSERT(effects_.empty(), "a call that reaches no machine has no effects");
   note_step(kind);
 }
 
-void NodeMachine::after_step(unsigned kind) {
+void NodeMachine::after_step(unsigned kind, ShardIndex index) {
   note_step(kind);
   if (world_.watcher) world_.watcher->on_step(*this);
   if (world_.pools) world_.pools->on_step(*this);
-  perform();
+  perform(index);
+  if (node_ && index != 0) return after_worker_step(index);
   settle_data_plane();
   if (!node_) return;
   if (!world_.config.measures) {
@@ -489,7 +499,7 @@ void NodeMachine::after_step(unsigned kind) {
     return;
   }
   schedule_tick();
-  serve_guests();
+  serve_guests(0);
 }
 
 }  // namespace sd::sim

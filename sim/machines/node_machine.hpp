@@ -10,7 +10,6 @@
 #include <set>
 #include <string>
 
-#include "core/drives/store_loop.hpp"
 #include "core/node/node.hpp"
 #include "core/node/node_invariants.hpp"
 #include "core/vhost/fake_system.hpp"
@@ -95,6 +94,17 @@ class NodeMachine final : public Host {
   client::UsagePage usage(const client::SpaceUsage& request) { return node_->usage(request); }  // it must run
   const NodeOptions& options() const { return options_; }
 
+  // The shards that hold a lease now.
+  struct Serving {
+    const Shard& shard;
+    const cluster::State& state;
+  };
+  std::vector<Serving> serving_shards() const;
+  bool may_differ_from(const cluster::State& state) const;  // in some shard
+  // Nothing that one shard says to another arrives before then.
+  void hold_messages(ShardIndex from, ShardIndex to, Time until);
+  void set_shards(ShardIndex count) { options_.shards = count; }  // from its next start on
+
   SimDisk disk;
 
   // --- node_machine_guests.cpp
@@ -144,32 +154,33 @@ class NodeMachine final : public Host {
   void start_data_plane();
   void settle_data_plane();
 
-  // --- node_machine_loops.cpp
-  struct Loop {
-    explicit Loop(BufferPool& pool) : machine(pool) {}
-    StoreLoop machine;
-    std::deque<LoopOrder> orders;
-    std::vector<DiskDone> done;
-    std::deque<std::vector<LoopReport>> reports;
-    StoreLoop::Effects effects;     // empty between turns
-    std::vector<LoopReport> spare;  // likewise: its memory is used again
-    Time wanted_at = never, turn_at = never;
-  };
-  void send(LoopOrder&& order);
-  bool give_to_loop(DiskDone& done);  // false: it is for the node's own
-  void wake(std::uint8_t loop, Time from);
-  void take_turn(std::uint8_t loop);
+  // --- node_machine_shards.cpp
+  struct Shards;
+  void start_shards();
+  void each_store_of_workers(const std::function<void(std::uint8_t drive, const Store&)>& visit) const;
+  Shard& shard(ShardIndex index) const;
+  ShardIndex shard_of(StreamId stream) const;  // 0 while it moves, where nobody knows it
+  void place(StreamId stream, ShardIndex index);
+  bool is_at(StreamId stream, ShardIndex index) const;
+  void note_disk_op(std::uint32_t slot, ShardIndex index);
+  bool give_to_worker(std::uint32_t slot, DiskDone& done);  // false: it is for shard 0
+  void send_messages(ShardIndex from);
+  void deliver_messages(ShardIndex from, ShardIndex to);
+  void wake(ShardIndex index, Time at);
+  void take_turn(ShardIndex index);
+  void after_worker_step(ShardIndex index);
 
-  bool start_all(std::vector<DiskOp>& ops);  // false: the process died meanwhile
-  void perform();
-  void serve_guests();
+  bool start_all(std::vector<DiskOp>& ops, ShardIndex index);  // false: the process died meanwhile
+  void perform(ShardIndex index);
+  void serve_guests(ShardIndex index);
   void note_lost_drives();
   void check_durability();
   bool doomed();  // one more effect: does it die before this one?
   void schedule_tick();
-  void note_step(unsigned kind);   // in the trace
-  void after_step(unsigned kind);  // likewise; then its effects are performed, and the node is checked
-  void after_call(unsigned kind, bool reached_machines);
+  void note_step(unsigned kind);  // in the trace
+  void after_step(unsigned kind,
+                  ShardIndex index = 0);  // likewise; then its effects are performed, and the node is checked
+  void after_call(unsigned kind, bool reached_machines, ShardIndex index = 0);
 
   World& world_;
   MachineId id_;
@@ -181,8 +192,7 @@ class NodeMachine final : public Host {
   std::unique_ptr<Node> node_;
   NodeInvariants invariants_;  // of node_
   Effects effects_;
-  std::map<std::uint8_t, Loop> loops_;  // of the process
-  std::map<std::uint8_t, std::uint8_t> loop_of_disk_;
+  std::shared_ptr<Shards> shards_;         // of the process; null if it has only one
   std::unique_ptr<DataPlane> data_plane_;  // of the process, if it has one
   FakeKeys keys_{"key", {"key"}, 0};
   std::unique_ptr<Liar> liar_;  // of the process, if it is the run's bad one

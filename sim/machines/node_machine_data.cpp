@@ -103,7 +103,7 @@ void NodeMachine::settle_data_plane() {
     if (const std::string_view why = plane.sessions.check_state(); !why.empty())
       world_.fail(Violation::Class::safety, name_ + ", its data plane: " + std::string(why));
     if (effects_.empty()) return;
-    perform();
+    perform(0);
   }
 }
 

@@ -130,7 +130,7 @@ void NodeMachine::check_extents() {
       world_.fail(Violation::Class::leak, name_ + ", drive " + std::to_string(number) + ": " + std::string(broken));
   };
   NodeInvariants::each_store(*node_, check);
-  for (const auto& [number, loop] : loops_) loop.machine.each(check);
+  each_store_of_workers(check);
 }
 
 }  // namespace sd::sim

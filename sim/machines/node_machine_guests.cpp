@@ -5,9 +5,15 @@
 namespace sd::sim {
 
 StreamId NodeMachine::accept_guest(const std::string& socket, const std::shared_ptr<vhost::FakeLink>& link) {
-  const StreamId stream = node_->on_guest(local_time(), socket, *link, effects_);
-  if (stream != 0) guest_links_[stream] = link;
-  after_step(6);
+  StreamId stream = 0;
+  for (ShardIndex index = 0; index < options_.shards && stream == 0 && node_; ++index) {  // one of them has the socket
+    stream = shard(index).on_guest(local_time(), socket, *link, effects_);
+    if (stream != 0) {
+      guest_links_[stream] = link;
+      place(stream, index);
+    }
+    after_step(6, index);
+  }
   return stream;
 }
 
@@ -22,14 +28,14 @@ void NodeMachine::close_guest(StreamId stream) {
 }
 
 void NodeMachine::kick(StreamId stream, std::uint32_t queue) {
-  node_->on_kick(stream, queue);
-  serve_guests();
+  shard(shard_of(stream)).on_kick(stream, queue);
+  serve_guests(shard_of(stream));
 }
 
-void NodeMachine::serve_guests() {
-  if (world_.failed() || guest_links_.empty() || !responds() || node_->let_guests_sleep()) return;
-  node_->poll_guests(local_time(), effects_);
-  after_step(16);
+void NodeMachine::serve_guests(ShardIndex index) {
+  if (world_.failed() || guest_links_.empty() || !responds() || shard(index).let_guests_sleep()) return;
+  shard(index).poll_guests(local_time(), effects_);
+  after_step(16, index);
 }
 
 }  // namespace sd::sim

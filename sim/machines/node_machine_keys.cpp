@@ -15,7 +15,8 @@ void NodeMachine::go_on_secure(StreamId stream) {
   if (!shake_hands(stream, secured_.at(stream).channel)) return;
   // A step of the node may end it, or the stream.
   while (node_ && secured_.contains(stream)) {
-    const auto buffer = node_->receive_buffer(stream);
+    const ShardIndex index = shard_of(stream);
+    const auto buffer = shard(index).receive_buffer(stream);
     if (buffer.empty()) return;
     FakeChannel& channel = secured_.at(stream).channel;
     const std::size_t n = channel.read(buffer);
@@ -24,7 +25,7 @@ void NodeMachine::go_on_secure(StreamId stream) {
       return closed(stream);
     }
     if (n == 0) return;
-    after_call(8, node_->on_received(local(now()), stream, n, effects_));
+    after_call(8, shard(index).on_received(local(now()), stream, n, effects_), index);
   }
 }
 

@@ -66,6 +66,8 @@ Config draw_cluster(Decisions& decisions) {
   if (config.nodes > config.strips() + 1 && below(3) == 0) config.faults |= bit(drain);
   config.fault_gap = milliseconds(500) << below(3);
   config.fault_length = milliseconds(500) << below(4);
+  if (decisions.chance(Site::shards, 1, 3))
+    config.shards = 2 + static_cast<std::uint32_t>(decisions.choose(Site::shards, 3));
   return config;
 }
 

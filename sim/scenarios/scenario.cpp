@@ -38,6 +38,7 @@ Config config_of(const Shape& shape) {
   config.keys = shape.keys;
   config.baselines = shape.large_stores;
   config.loops = shape.loops;
+  config.shards = shape.shards;
   config.follow_delay = shape.follow_delay;
   if (shape.old_level) config.upgrade = Config::Upgrade::back;
   config.limits = shape.limits;

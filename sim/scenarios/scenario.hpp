@@ -45,7 +45,7 @@ struct Shape {
   Time op_timeout = seconds(40);  // longer than any wait of a node that ends with an answer
   bool keys = false;              // nodes prove to each other who they are
   bool large_stores = false;      // they keep version tables, however few objects they have
-  std::uint32_t loops = 1;
+  std::uint32_t loops = 1, shards = 1;
   Time follow_delay = Config{}.follow_delay;
   bool old_level = false;  // the cluster stays at the first format level
   NodeLimits limits = {};
