@@ -197,7 +197,7 @@ void share_memory(runtime::LoopOptions& o, std::size_t bytes) {
 
 // A thread takes 8 MB of address space for its stack unless told, and 64 MB for a heap of its own; the C library keeps
 // what large buffers were made of.
-static void take_little_address_space() {
+static void take_little_address_space(unsigned loops) {
 #ifndef SD_SANITIZES_THREAD  // its thread-local data alone are larger than this stack
   pthread_attr_t attributes;
   if (::pthread_attr_init(&attributes) == 0) {
@@ -206,7 +206,9 @@ static void take_little_address_space() {
     ::pthread_attr_destroy(&attributes);
   }
 #endif
-  ::mallopt(M_ARENA_MAX, 1);
+  // Shards would wait for the lock of a single heap.
+  rlimit limit{};
+  if (loops == 1 || ::getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY) ::mallopt(M_ARENA_MAX, 1);
   ::mallopt(M_MMAP_THRESHOLD, 128 << 10);
 }
 
@@ -305,7 +307,7 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
   }
   if (a.check_only) return report_checked(program, a);
   std::signal(SIGPIPE, SIG_IGN);
-  take_little_address_space();
+  take_little_address_space(options->loops);
   options->node.log_level = log_level(a);
   auto log = open_log(a);
   if (!log) return cannot_start(log.error());

@@ -87,6 +87,7 @@ bool try_data_plane(const SimBugInfo& bug, RecordedSeeds& recorded) {
 // the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
+    SimBug::shard_outlives_lease, SimBug::barrier_skips_shards,
     SimBug::owner_loss_concerns_no_pool, SimBug::clean_in_later_epoch, SimBug::history_of_other_range,
     SimBug::digest_skips_flush, SimBug::survey_without_coverage, SimBug::recover_in_any_order,
     SimBug::old_ranges_starve, SimBug::losses_add_up, SimBug::keep_idle_volumes, SimBug::collect_without_owner,

@@ -35,7 +35,12 @@ class MemoryBudget {
 
   static constexpr std::size_t small = 64u << 10;  // with thousands of sessions, less than the budget
 
-  explicit MemoryBudget(std::size_t bytes) : bytes_(bytes), share_(bytes / 4), medium_(bytes / 16) {}
+  explicit MemoryBudget(std::size_t bytes) { resize(bytes); }
+  void resize(std::size_t bytes) {  // before any request
+    bytes_ = bytes;
+    share_ = bytes / 4;
+    medium_ = bytes / 16;
+  }
 
   void open(StreamId stream);
   // It holds nothing any more and wants nothing. What was left behind counts until `release`.

@@ -180,5 +180,16 @@ TEST(BufferPool, UsedAndUnusedBlocksTogetherKeepToTheLimit) {
   EXPECT_TRUE(pool.has_room(4u << 20));
 }
 
+TEST(BufferPool, CountsWhatThePoolsThatShareItsLimitHold) {
+  BufferPool first(0, 4u << 20), second(0, 4u << 20);
+  second.share_limit_with(first);
+  Slice taken = second.allocate(2u << 20);
+  EXPECT_TRUE(first.has_room(2u << 20));
+  EXPECT_FALSE(first.has_room(3u << 20));
+  EXPECT_EQ(second.outstanding_bytes(), 2u << 20);
+  taken = {};
+  EXPECT_TRUE(first.has_room(4u << 20));
+}
+
 }  // namespace slice_test
 }  // namespace sd

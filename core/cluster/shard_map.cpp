@@ -13,9 +13,8 @@ ShardIndex ShardMap::shard_of(const Vdi& vdi) {
   const bool below_level = state_.level < shards_level;
   used_below_level_ = used_below_level_ || below_level;
   // A snapshot from below that level does not name its VDI, and may have been served as part of it.
-  const bool stays = below_level || (used_below_level_ && vdi.frozen != 0 && vdi.frozen_from == 0);
-  if (!stays) last_ = static_cast<ShardIndex>((last_ + 1) % count_);
-  const Assignment made{lineage_of(vdi), stays ? ShardIndex{0} : last_};
+  const bool stays = !next_ || below_level || (used_below_level_ && vdi.frozen != 0 && vdi.frozen_from == 0);
+  const Assignment made{lineage_of(vdi), static_cast<ShardIndex>(stays ? 0 : (*next_)++ % count_)};
   add(made);
   on_assigned(made);
   return made.shard;

@@ -21,6 +21,7 @@ class ShardMap {
   explicit ShardMap(const State& state, ShardIndex here = 0, ShardIndex count = 1)
       : state_(state), here_(here), count_(count) {}
 
+  void spread_from(ShardIndex first) { next_ = first; }  // without this call, shard 0 gets all
   ShardIndex here() const { return here_; }
   ShardIndex count() const { return count_; }
   static std::uint64_t lineage_of(const Vdi& vdi) { return vdi.frozen_from != 0 ? vdi.frozen_from : vdi.known_as; }
@@ -38,7 +39,8 @@ class ShardMap {
   void forget_deleted();
 
   const State& state_;
-  ShardIndex here_, count_, last_ = 0;
+  ShardIndex here_, count_;
+  std::optional<std::uint64_t> next_;
   bool used_below_level_ = false;
   boost::container::flat_map<std::uint64_t, ShardIndex> shards_;
 };

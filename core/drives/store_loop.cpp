@@ -31,7 +31,7 @@ void StoreLoop::on_order(Time now, LoopOrder&& order, Effects& out) {
     disk.store.accept_loss(now, effects_);
   } else if (std::holds_alternative<LoopOrder::Close>(order.what)) {
     disk.calls.each([&](std::uint64_t, const Call& each) {
-      if (!each.before) return;
+      if (!each.direct) return;
       out.direct.emplace_back().ticket = each.ticket;
       out.direct.back().status = Status::io_error;
     });
@@ -50,17 +50,15 @@ void StoreLoop::call(Time now, Disk& disk, LoopOrder::Call&& order) {
   refused.status = Status::unavailable;
 }
 
-std::optional<Allocation> StoreLoop::find(std::uint8_t disk, ObjectKey key) const {
+bool StoreLoop::holds(std::uint8_t disk, ObjectKey key) const {
   const auto at = disks_.find(disk);
-  if (at == disks_.end() || !at->second.store.ready()) return std::nullopt;
-  const Allocation allocation = at->second.store.allocation(key);
-  return allocation.stored ? std::optional(allocation) : std::nullopt;
+  return at != disks_.end() && at->second.store.ready() && at->second.store.holds_strip(key);
 }
 
-void StoreLoop::call_directly(Time now, std::uint8_t number, StoreCall&& call, Allocation found, Effects& out) {
+void StoreLoop::call_directly(Time now, std::uint8_t number, StoreCall&& call, Effects& out) {
   Disk& disk = disks_.at(number);
   disk.report_at = std::min(disk.report_at, now + direct_report_delay);
-  call.ticket = disk.calls.insert({call.ticket, call.key, found});
+  call.ticket = disk.calls.insert({call.ticket, call.key, true, call.changes()});
   disk.store.call(now, std::move(call), effects_);
   collect(disk, out);
 }
@@ -105,13 +103,11 @@ void StoreLoop::collect(Disk& disk, Effects& out) {
   for (DiskOp& op : effects_.disk) out.disk.push_back(std::move(op));
   for (std::string& text : effects_.notices) out.reports.push_back({disk.number, std::move(text)});
   for (StoreDone& done : effects_.done) {
-    const auto [ticket, key, before] = *disk.calls.take(done.ticket);
+    const auto [ticket, key, direct, changes] = *disk.calls.take(done.ticket);
     done.ticket = ticket;
-    if (before) {
-      if (store.ready() && store.allocation(key) != *before) {
-        disk.changed.push_back(key);
-        if (!store.holds_strip(key)) out.reports.push_back({disk.number, key});
-      }
+    if (direct) {
+      if (changes) disk.changed.push_back(key);
+      if (!done.info.exists && store.ready() && !store.holds_strip(key)) out.reports.push_back({disk.number, key});
       out.direct.push_back(std::move(done));
       continue;
     }
@@ -136,7 +132,9 @@ void StoreLoop::tell(Disk& disk, Effects& out) {
   if (store.ready() && (!disk.told.ready || (stats.uncounted == 0 && disk.told.stats.uncounted > 0)))
     out.reports.push_back({disk.number, store.allocations(Oid{}, Oid{UINT64_MAX}, SIZE_MAX).objects});
   LoopReport::Allocations changed;
-  for (const ObjectKey key : disk.changed) changed.push_back({key, store.allocation(key)});
+  std::ranges::sort(disk.changed);
+  for (const ObjectKey key : disk.changed)
+    if (changed.empty() || changed.back().key != key) changed.push_back({key, store.allocation(key)});
   if (!changed.empty()) out.reports.push_back({disk.number, std::move(changed)});
   disk.changed.clear();
   disk.report_at = never;

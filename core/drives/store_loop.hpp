@@ -25,10 +25,8 @@ class StoreLoop {
   explicit StoreLoop(BufferPool& pool) : pool_(pool) {}
 
   void on_order(Time now, LoopOrder&& order, Effects& out);
-  // Nothing unless the store is ready and holds the object.
-  std::optional<Allocation> find(std::uint8_t disk, ObjectKey key) const;
-  // `found`: what `find` has just returned.
-  void call_directly(Time now, std::uint8_t disk, StoreCall&& call, Allocation found, Effects& out);
+  bool holds(std::uint8_t disk, ObjectKey key) const;  // and is ready
+  void call_directly(Time now, std::uint8_t disk, StoreCall&& call, Effects& out);
   void on_disk(Time now, DiskDone&& done, Effects& out);
   void tick(Time now, Effects& out);  // harmless if early
   void end_step(Time now, Effects& out);
@@ -41,7 +39,7 @@ class StoreLoop {
   struct Call {
     std::uint64_t ticket = 0;  // the sender's
     ObjectKey key;
-    std::optional<Allocation> before = {};  // of a direct call
+    bool direct = false, changes = false;
   };
   struct Disk {
     Disk(const LoopOrder::Open& open, BufferPool& pool)
@@ -51,7 +49,7 @@ class StoreLoop {
     SlotTable<Call> calls;
     StoreView told;
     bool news = false;  // worth a view
-    // Direct calls do not wake shard 0 each. It learns of them at this time, and of the allocations that they changed.
+    // Direct calls do not wake shard 0 each. It learns of them at this time, and of the objects that they changed.
     Time report_at = never;
     std::vector<ObjectKey> changed;
   };

@@ -40,6 +40,7 @@ class NbdFront final : public Front {
   NbdFront(Host& host, Locks& locks, BufferPool& pool, const nbd::SessionOptions& options,
            std::size_t memory = 512u << 20, Time patience = 0)
       : host_(host), locks_(locks), pool_(pool), options_(options), patience_(patience), budget_(memory) {}
+  void set_memory(std::size_t bytes) { budget_.resize(bytes); }  // before any request
 
   void open(StreamId stream, StreamEffects& fx) override;
   void on_secured(Time now, StreamId stream, const access::Principal& who, StreamEffects& fx) override;

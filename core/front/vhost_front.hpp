@@ -21,6 +21,7 @@ class VhostFront final : public Front {
   // `memory` is divided among the guests, for their data in flight.
   VhostFront(Host& host, Locks& locks, BufferPool& pool, vhost::SocketDirectory* directory, std::size_t memory)
       : host_(host), locks_(locks), pool_(pool), memory_(memory), sockets_(directory) {}
+  void set_memory(std::size_t bytes) { memory_ = bytes; }
 
   // Opens a stream. False: it is refused. `link` must live until `on_closed`.
   bool accept(Time now, StreamId stream, const std::string& name, vhost::Link& link, StreamEffects& fx);
@@ -103,7 +104,7 @@ class VhostFront final : public Front {
   Host& host_;
   Locks& locks_;
   BufferPool& pool_;
-  const std::size_t memory_;
+  std::size_t memory_;
   VhostSockets sockets_;
   std::map<StreamId, Guest> guests_;
   std::vector<Guest*> awake_;

@@ -125,6 +125,23 @@ TEST_F(GatewayTest, AnOwnerThatWasDownForAWhileIsAskedUnderTheSameNumber) {
   EXPECT_EQ(sent().at(0).id, number);
 }
 
+TEST_F(GatewayTest, AWriteOfAnEarlierProcessIsRefusedWhicheverShardSentIt) {
+  owned_by(self, 20);
+  state_.members[other].incarnation = Incarnation{2} << 32;
+  peer::GatewayRequest request;
+  request.id = request.oldest = std::uint64_t{1} << 40 | 1;
+  request.shard = 3;
+  request.op = peer::GatewayRequest::Op::zero;
+  request.vid = vid;
+  request.created_index = 5;
+  request.length = 4096;
+  request.owner_index = 20;
+  gateway_.on_request(now_, other, std::move(request), fx_);
+  const auto& reply = std::get<peer::GatewayReply>(fx_.messages.at(0).second);
+  EXPECT_EQ(reply.status, Status::stale);
+  EXPECT_EQ(reply.shard, 3);
+}
+
 TEST_F(GatewayTest, AGatewayThatNeverSaysWhatIsOverIsRememberedToABound) {
   owned_by(self, 20);
   peer::GatewayRequest request;

@@ -35,12 +35,11 @@ bool DirectReplica::serve(Time now, NodeId from, peer::ObjectRequest& request, S
 bool DirectReplica::start(Time now, NodeId from, peer::ObjectRequest& request, StoreLoop::Effects& out) {
   const ObjectKey key{request.oid, request.strip};
   const disks::DriveMap::Drive drive = rules_.drives->home_of(key.oid);
-  const auto found = drive.shard == shard_ ? stores_.find(drive.number, key) : std::nullopt;
-  if (!found) return false;
+  if (drive.shard != shard_ || !stores_.holds(drive.number, key)) return false;
   const auto call = [&](StoreCall&& made) {
     made.keep_versions = state_.level >= listing_level;
     made.uncached = member_detail::is_written_uncached(made, self_, from, state_, placement_);
-    stores_.call_directly(now, drive.number, std::move(made), *found, out);
+    stores_.call_directly(now, drive.number, std::move(made), out);
   };
   const std::uint64_t ticket = calls_.insert(
       {from, request.id, request.generation, request.vid, request.offset, key, request.op, request.shard, now});

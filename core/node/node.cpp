@@ -95,8 +95,11 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   const std::uint64_t log_seed = rng.next();
   store = &storage.open(now, fx);
   replica = std::make_unique<Replica>(identity.id(), pool, *store, state, placement);
-  vdis.open(identity.id(), identity.incarnation());
-  workers.tell_all(shard_message::Start{identity.id(), identity.incarnation()});
+  // A node that has never seen a format is at the first level.
+  const bool spreads = identity.level() == first_level || identity.level() >= shards_level;
+  const shard_message::Start start{identity.id(), identity.incarnation(), spreads};
+  vdis.open(start);
+  workers.tell_all(start);
   owner_policy = std::make_unique<OwnerPolicy>(identity.id(), state, options.follow_delay);
   chores.emplace(Chores::Parts{identity.id(), state, placement, *store, *replica, replica_fx, purge, pool},
                  options.scrub_rate, options.scrub_every);

@@ -125,6 +125,7 @@ struct NodeOptions {
   bool take_back_disks = false;    // those that the node has gone on without, if the cluster still misses them
   bool rebuild_directory = false;  // if it holds no node, take the identity from the labels of `disks`
   ShardIndex shards = 1;           // that serve VDIs and drives, at most max_shards
+  ShardIndex first_shard = 0;      // gets the first VDI
   // At most so many more shards run only stores: the file stores of data drives, or all stores if `shards` is 1.
   std::uint8_t store_loops = 0;
   Endpoint address;  // advertised client endpoint; the peer port is one above

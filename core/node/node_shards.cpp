@@ -90,6 +90,8 @@ void Node::Impl::on_worker_message(ShardIndex from, shard_message::Any& message,
     propose_for(from, std::move(proposal->body));
   } else if (const auto* use = get_if<m::FirstUse>(&message)) {
     on_use(use->vid, use->known_as);
+  } else if (const auto* refused = get_if<m::HandOverRefused>(&message)) {
+    owner_policy->on_refused(refused->vid);
   } else if (const auto* link = get_if<m::AskLink>(&message)) {
     peers.dial_for(from, link->to, fx);
   } else if (const auto* closed = get_if<m::Closed>(&message)) {

@@ -69,7 +69,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.flushes = all.flushes;
   s.read_bytes = all.read_bytes;
   s.write_bytes = all.write_bytes;
-  s.buffers = pool.outstanding();
+  s.buffers = all.buffers;
   s.has_data_plane = peers.has_data_plane();
   s.data_plane_nodes = static_cast<std::uint32_t>(peers.reached_by_datagrams());
   s.cache_size = all.cache.capacity;

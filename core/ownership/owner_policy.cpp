@@ -166,6 +166,14 @@ bool OwnerPolicy::attempt(Time now, Owned& owned, NodeId to, std::string_view re
   return true;
 }
 
+void OwnerPolicy::on_refused(Vid vid) {
+  const cluster::Vdi* vdi = state_.find(vid);
+  const auto at = vdi ? owned_.find(key_of(*vdi)) : owned_.end();
+  if (at == owned_.end() || at->second.attempts == 0) return;
+  --at->second.attempts;
+  at->second.next_attempt = next_round_;
+}
+
 void OwnerPolicy::follow_pins(Time now, const Start& start, Effects& out) {
   auto at = state_.pins.lower_bound(next_pin_);
   for (std::size_t looks = 0; at != state_.pins.end() && looks < pins_per_round; ++at, ++looks) {

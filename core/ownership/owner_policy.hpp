@@ -48,6 +48,7 @@ class OwnerPolicy {
   // A client of this node has a request for the VDI. True if that is news, which its owner is to be told at once.
   bool on_request(Vid vid) { return reported_.insert(vid).second; }
   void on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as, const Start& start);
+  void on_refused(Vid vid);                     // a move did not start after all
   bool is_used(const cluster::Vdi& vdi) const;  // an entry of this node, by some node's clients
   std::vector<std::uint64_t> used() const;      // Vdi::known_as of those, in order
 

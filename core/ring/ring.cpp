@@ -48,6 +48,10 @@ ActingSet Ring::locate(Oid oid, std::size_t copies) const {
   const std::size_t wanted = std::min(copies, zones_);
   const std::uint64_t hash = hash_of(oid.value);
   auto at = std::ranges::lower_bound(points, hash, {}, &Point::hash);
+  if (wanted == 1) {
+    result.push_back((at == points.end() ? points.front() : *at).id);
+    return result;
+  }
   for (std::size_t seen = 0; seen < points.size() && result.size() < wanted; ++seen, ++at) {
     if (at == points.end()) at = points.begin();
     if (std::ranges::find(used, at->zone) != used.end()) continue;

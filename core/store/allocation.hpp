@@ -15,7 +15,6 @@ struct Allocation {
   std::uint8_t meta_blocks = 0;  // that its metadata takes
   bool stored = false;           // false: removed, or not created yet
   bool known = false;            // false until the object's metadata is first read after a start
-  friend bool operator==(const Allocation&, const Allocation&) = default;
 };
 
 struct AllocatedObject {

@@ -53,7 +53,7 @@ void VdiJobs::scan_after_handovers(Time now, std::size_t budget, GatewayEffects&
   auto at = handovers.lower_bound(next_handed_over_);
   for (std::size_t looks = 0; at != handovers.end() && looks < handovers_looked_at_once; ++at, ++looks) {
     const cluster::Vdi& vdi = *state_.find(at->second);
-    if (vdi.owner == self_ && shards_.awaits_assignment(vdi)) return;
+    if (vdi.owner == self_ && vdi.handed_over >= vdi.owner_index && shards_.awaits_assignment(vdi)) return;
     if (needs_scan_after_handover(vdi)) {
       if (cluster::is_clean(state_, vdi) && !scans_.contains(vdi.vid))
         host_.volume(now, vdi.vid, out).recover(now, budget, out.volume);

@@ -30,6 +30,8 @@ namespace sd::runtime {
 
 namespace {
 
+constexpr std::size_t shard_memory = 4 * limits::max_nbd_payload;  // at least
+constexpr std::size_t files_per_shard = 20;                        // half of the limit is for connections
 constexpr auto stop_timeout = std::chrono::seconds(15);
 constexpr auto space_interval = std::chrono::seconds(1);
 constexpr auto hung_disk = std::chrono::seconds(5);        // what takes longer at the end is not waited for
@@ -70,7 +72,8 @@ LoopOptions with_shards(LoopOptions options) {
   const auto file_stores =
       std::ranges::count_if(options.further_disks, [](const auto& each) { return !each.second.image; });
   const auto left = options.loops - (file_stores == 0 ? 0 : file_stores + 1);
-  options.node.shards = static_cast<ShardIndex>(std::clamp<std::ptrdiff_t>(left, 1, max_shards));
+  options.node.shards = static_cast<ShardIndex>(
+      std::clamp<std::ptrdiff_t>(std::min<std::ptrdiff_t>(left, options.memory / shard_memory), 1, max_shards));
   options.node.store_loops = static_cast<std::uint8_t>(std::min(options.loops - 1, 128));
   return options;
 }
@@ -79,10 +82,10 @@ LoopOptions with_shards(LoopOptions options) {
 // request of the largest size is taken beyond each share, and what it needs from other nodes must still fit.
 std::deque<BufferPool> make_pools(const LoopOptions& options, HugePages& pages) {
   const std::size_t shards = options.node.shards;
-  const std::size_t limit = std::max<std::size_t>(options.memory, (2 + 2 * shards) * limits::max_nbd_payload);
+  const std::size_t limit = std::max<std::size_t>(options.memory, shard_memory);
   std::deque<BufferPool> pools;
   while (pools.size() < shards) {
-    pools.emplace_back(options.node.max_dirty_bytes / shards + (32u << 20), limit, block_source(pages));
+    pools.emplace_back((options.node.max_dirty_bytes + (32u << 20)) / shards, limit, block_source(pages));
     if (pools.size() > 1) pools.back().share_limit_with(pools.front());
   }
   return pools;
@@ -181,11 +184,13 @@ std::expected<void, std::string> Loop::Impl::open() {
       options.disk.journal_directory.empty() ? options.disk.directory + "/journal" : options.disk.journal_directory;
   if (auto ok = check_identity(options.disk.directory, journal); !ok) return ok;
   if (auto ok = prepare_file_systems(options.disk.directory, journal, log); !ok) return ok;
-  if (const std::size_t files = raise_open_file_limit(); files < least_open_files)
+  const std::size_t least_files =
+      least_open_files + files_per_shard * (options.node.shards - 1u) + options.node.store_loops;
+  if (const std::size_t files = raise_open_file_limit(); files < least_files)
     return std::unexpected(
         fmt::format("this process may open only {} files, and a node needs {}: raise the limit (LimitNOFILE= in a "
                     "systemd unit, ulimit -Hn in a shell)",
-                    files, least_open_files));
+                    files, least_files));
   const bool holds_objects = options.node.vnodes != 0 && !options.node.disks_only;
   DriveOptions first = options.drives;
   if (!holds_objects && first.layout == StoreLayout::extent) first.layout.reset();
@@ -213,6 +218,7 @@ std::expected<void, std::string> Loop::Impl::open() {
             streams.listen_unix(options.nbd_socket, Service::nbd, options.nbd_socket_mode, options.nbd_socket_group);
         !ok)
       return ok;
+  if (options.loops > 1) log.info(fmt::format("shards that serve VDIs: {}", options.node.shards));
   log.debug(fmt::format("I/O engine: {}", disks.at(0)->driver->engine_name()));
   return {};
 }

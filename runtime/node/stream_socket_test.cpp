@@ -66,6 +66,17 @@ class StreamSockets : public ::testing::TestWithParam<bool> {
   bool ready = false;
 };
 
+TEST_P(StreamSockets, LoseNothingWhenTheyMoveDuringAWait) {
+  begin_wait();
+  send("abc");
+  reactor.poll();
+  std::vector<std::byte> unread;
+  const int fd = socket->release(unread);
+  socket.emplace(reactor, fd).put_back(unread);
+  EXPECT_EQ(receive(10), "abc");
+  EXPECT_EQ(exchange("def", 10), "def");
+}
+
 TEST_P(StreamSockets, KeepTheOrderOfSmallAndLargeMessages) {
   Random random(1);
   for (int i = 0; i < 400; ++i) {

@@ -27,6 +27,7 @@ TSAN_TESTS = "core_base_test runtime_os_test runtime_net_test runtime_client_tes
 FEATURES = (
     ("datagrams", "datagrams=1", 30, 2000),
     ("loops", "disks=3 loops=3 disk_loss=1", 30, 2000),
+    ("shards", "shards=4 disks=3 extents=1", 30, 2000),
     ("only copies lost", "break_plan=1 disks=2 disk_loss=1", 30, 2000),
     ("persisting faults", "persists=1", 60, 3000),
     ("shared data", "faults=tight,kill snapshots=1 chains=1 trims=1 moves=1", 30, 2000),
@@ -47,6 +48,7 @@ HELPERS = "docs-page docs-scenarios map-guest nfs-linux".split()
 OWN_STEPS = "io restarts chaos dpdk services vm libvirt release-upgrade quickstart".split()
 LONGEST = "recovery ec vdi dog fencing vhost mirror backup fixtures interface".split()  # they start first
 BUSY = "flood".split()
+SHARDS = "SHEEPDOG_SHEEP_LOOPS=3"
 
 
 def build(preset: str, jobs: int, targets: str, part: str = "") -> Step:
@@ -82,10 +84,10 @@ def real_programs(preset: str) -> Iterator[Step]:
     yield real("test-io", f"SD_LIGHT_NODES=0 {script('io')}", preset)
     yield real("test-docs", "scripts/tests/manual/test-docs.py", preset, Load.BUSY_NODES)
     yield real("test-restarts", script("restarts"), preset)
-    yield real("test-chaos short", f"{script('chaos')} --short --seed 1", preset)
+    yield real("test-chaos short", f"{SHARDS} {script('chaos')} --short --seed 1", preset)
     yield real("test-dpdk short", f"{script('dpdk')} --only 'sealed memif'", preset, Load.BUSY_NODES)
     for name in ("ec", "full"):
-        yield real(f"test-{name}, extent", f"SD_STORE=extent {script(name)}", preset)
+        yield real(f"test-{name}, extent", f"SD_STORE=extent {SHARDS} {script(name)}", preset)
     found = {path.stem.removeprefix("test-") for path in Path("scripts/tests").glob("*/test-*.sh")}
     for name in [*LONGEST, *sorted(found - {*HELPERS, *OWN_STEPS, *LONGEST})]:
         yield real(f"test-{name}", script(name), preset, Load.BUSY_NODES if name in BUSY else Load.NODES)
@@ -160,6 +162,9 @@ def further_builds(jobs: int) -> Iterator[Step]:
         yield Step(f"tsan {name}", f"setarch -R build/tsan/bin/{name}", Load.BUSY_NODES, ("build tsan",))
     for name in "services http spread nfs".split():
         yield sanitized(name, "tsan", "release")
+    for name, options in (("chaos", "--short"), ("security", ""), ("vhost", "")):
+        yield real(f"test-{name} tsan, shards", f"{SHARDS} scripts/sanitized.sh tsan {script(name)} {options}",
+                   "release", Load.BUSY_NODES, ("build tsan",))
     for name in "http spread nfs sheepfs dog backup backup-s3 mirror".split():
         yield sanitized(name, "debug", "release")
     yield Step("build arm64", "scripts/toolchain/build-arm64.sh", Load.ALL_CPUS)
@@ -172,6 +177,8 @@ def long_real_programs() -> Iterator[Step]:
     def busy(name: str, command: object) -> Step:
         return real(name, command, "release", Load.BUSY_NODES)
 
+    for name in "io fencing limits restarts".split():
+        yield busy(f"test-{name}, shards", f"{SHARDS} {script(name)}")
     yield busy("test-dpdk", script("dpdk"))
     for store, names in (("extent", "io recovery md"), ("device", "ec full io recovery")):
         for name in names.split():

@@ -91,6 +91,7 @@ void NodeMachine::start() {
   if (world_.upgrade) install(world_.upgrade->program_for(*this));
   world_.trace(name_, "starts, incarnation " + std::to_string(incarnation_) + ", can do level " +
                           std::to_string(options_.levels.newest));
+  options_.first_shard = static_cast<ShardIndex>(incarnation_ == 1 ? 1 : random_seed);  // a VDI may change its shard
   node_ = std::make_unique<Node>(options_, world_.pool, random_seed);
   if (wall_offset_ != 0) set_wall_clock(wall_clock());
   invariants_ = {};

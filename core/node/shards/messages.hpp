@@ -38,11 +38,14 @@ namespace shard_message {
 // --- Between any two shards
 
 struct Request {  // for this node's replica
+  Request(NodeId sender, peer::ObjectRequest&& made, bool is_passed = false)
+      : from(sender), request(std::move(made)), passed(is_passed) {}
   NodeId from = 0;
   peer::ObjectRequest request;
   bool passed = false;  // by a DirectReplica
 };
 struct Reply {  // of this node's replica
+  Reply(NodeId asker, peer::ObjectReply&& made) : to(asker), reply(std::move(made)) {}
   NodeId to = 0;
   peer::ObjectReply reply;
 };
@@ -58,6 +61,7 @@ using Stream = std::shared_ptr<MovingStream>;
 struct Start {
   NodeId self = 0;
   Incarnation incarnation = 0;
+  bool spreads = true;  // false: shard 0 serves all VDIs, and has all their memory
 };
 // What the control plane allows. It holds for the state that comes with it.
 struct Lease {
@@ -116,6 +120,9 @@ struct FirstUse {
   Vid vid = 0;
   std::uint64_t known_as = 0;
 };
+struct HandOverRefused {
+  Vid vid = 0;
+};
 struct AskCurrent {};  // for a later Lease::current_as_of
 struct AskLink {
   NodeId to = 0;
@@ -127,7 +134,7 @@ using Summary = std::unique_ptr<ShardSummary>;
 
 using Any = std::variant<Request, Reply, Inbound, Stream, Start, Update, Assignment, Advice, Submit, DropThrottled,
                          HandOver, Close, EmptyCache, Stop, LoopOrder, DirectRules, Outbound, Propose, FirstUse,
-                         AskCurrent, AskLink, Closed, Summary, IoDone, LoopReport, DirectReport>;
+                         HandOverRefused, AskCurrent, AskLink, Closed, Summary, IoDone, LoopReport, DirectReport>;
 
 }  // namespace shard_message
 
@@ -143,7 +150,11 @@ struct ShardOutbox {
 
   template <typename T>
   void send(ShardIndex shard, T&& message) {
-    to[shard].emplace_back(std::in_place_type<std::decay_t<T>>, std::forward<T>(message));
+    emplace<std::decay_t<T>>(shard, std::forward<T>(message));
+  }
+  template <typename T>
+  void emplace(ShardIndex shard, auto&&... fields) {
+    to[shard].emplace_back(std::in_place_type<T>, std::forward<decltype(fields)>(fields)...);
   }
   void move(ShardIndex shard, MovingStream&& stream) {
     send(shard, leaving.emplace_back(std::make_shared<MovingStream>(std::move(stream))));

@@ -44,7 +44,7 @@ bool Router::forward_to_drive(NodeId from, peer::ObjectRequest& request) {
   ShardIndex shard = of_one_drive ? drives->home_of(request.oid).shard : 0;
   if (shard >= map.count()) shard = 0;
   if (shard == map.here()) return false;
-  outbox.send(shard, shard_message::Request{from, std::move(request)});
+  outbox.emplace<shard_message::Request>(shard, from, std::move(request));
   return true;
 }
 
@@ -52,7 +52,7 @@ bool Router::forward_to_drive(NodeId from, peer::ObjectRequest& request) {
 bool Router::forward_reply(NodeId to, peer::ObjectReply& reply) {
   const ShardIndex shard = of_asker(reply.shard);
   if (shard == map.here()) return false;
-  outbox.send(shard, shard_message::Reply{to, std::move(reply)});
+  outbox.emplace<shard_message::Reply>(shard, to, std::move(reply));
   return true;
 }
 

@@ -10,7 +10,7 @@ ShardCounts& ShardCounts::operator+=(const ShardCounts& other) {
   const auto add = [](auto& to, const auto& from, auto... members) { ((to.*members += from.*members), ...); };
   using C = ShardCounts;
   add(*this, other, &C::reads, &C::writes, &C::flushes, &C::read_bytes, &C::write_bytes, &C::limited, &C::paced,
-      &C::replica_requests, &C::nbd_connections, &C::requests, &C::checks, &C::remote_bytes);
+      &C::replica_requests, &C::nbd_connections, &C::requests, &C::checks, &C::buffers, &C::remote_bytes);
   using R = NodeMetrics::Requests;
   add(latencies, other.latencies, &R::read, &R::write, &R::flush, &R::trim, &R::errors);
   using B = BlockCacheStats;
@@ -33,6 +33,7 @@ ShardCounts& ShardCounts::operator+=(const ShardCounts& other) {
 ShardCounts VdiShard::counts() const {
   ShardCounts counts;
   counters_.describe(counts);
+  counts.buffers = pool_.outstanding();
   counts.nbd_connections = nbd.connections();
   if (!gateway_) return counts;
   counts.limited = throttle_->delayed();

@@ -13,7 +13,7 @@ struct ShardCounts {
   std::uint64_t reads = 0, writes = 0, flushes = 0, read_bytes = 0, write_bytes = 0;
   NodeMetrics::Requests latencies;
   std::uint64_t limited = 0, paced = 0, replica_requests = 0;  // see NodeMetrics
-  std::size_t nbd_connections = 0, requests = 0, checks = 0;
+  std::size_t nbd_connections = 0, requests = 0, checks = 0, buffers = 0;
   bool frees_space = false;  // of deleted snapshots or trimmed objects
   BlockCacheStats cache;
   SweepProgress sweep;

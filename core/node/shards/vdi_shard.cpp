@@ -14,12 +14,13 @@ nbd::SessionOptions nbd_options(const NodeOptions& options) {
   return session;
 }
 
-replication::Limits replication_limits(const NodeOptions& options) {
+replication::Limits replication_limits(const NodeOptions& options, ShardIndex shares) {
+  const std::uint64_t forwarded = options.limits.forwarded_kb << 10;
   return {options.limits.known_objects,
           options.limits.writes_per_object,
           options.baseline_objects,
           options.baseline_every,
-          (options.limits.forwarded_kb << 10) / options.shards,
+          std::max(forwarded / shares, std::min<std::uint64_t>(forwarded, 2 * limits::max_nbd_payload)),
           options.trim_delay,
           options.remembered_writes,
           milliseconds(options.limits.idle_ms),
@@ -30,8 +31,8 @@ replication::Limits replication_limits(const NodeOptions& options) {
 
 VdiShard::VdiShard(const NodeOptions& options, const cluster::State& state, const cluster::Placement& placement,
                    BufferPool& pool, Router& router, Uplink& uplink)
-    : nbd(*this, locks, pool, nbd_options(options), options.nbd_memory / options.shards, options.nbd_patience),
-      guests(*this, locks, pool, options.vhost_sockets, options.nbd_memory / 2 / options.shards),
+    : nbd(*this, locks, pool, nbd_options(options), options.nbd_memory, options.nbd_patience),
+      guests(*this, locks, pool, options.vhost_sockets, options.nbd_memory / 2),
       latency(std::min(options.lease / 3, seconds(1))),
       options_(options),
       state_(state),
@@ -40,13 +41,18 @@ VdiShard::VdiShard(const NodeOptions& options, const cluster::State& state, cons
       router_(router),
       uplink_(uplink) {}
 
-void VdiShard::open(NodeId self, Incarnation incarnation) {
+void VdiShard::open(const shard_message::Start& start) {
+  const auto [self, incarnation, spreads] = start;
+  const ShardIndex shares = spreads ? options_.shards : 1;
+  if (spreads) router_.map.spread_from(options_.first_shard);
+  nbd.set_memory(options_.nbd_memory / shares);
+  guests.set_memory(options_.nbd_memory / 2 / shares);
   router_.self = self;
   incarnation_ = incarnation;
-  if (const std::uint64_t bytes = options_.cache_bytes / options_.shards; bytes > 0)
+  if (const std::uint64_t bytes = options_.cache_bytes / shares; bytes > 0 && router_.map.here() < shares)
     cache_ = options_.cache_in_file ? std::make_unique<BlockCache>(bytes, pool_) : std::make_unique<BlockCache>(bytes);
-  gateway_ = std::make_unique<Gateway>(self, incarnation, pool_, state_, placement_, replication_limits(options_),
-                                       cache_.get(), &router_.map);
+  gateway_ = std::make_unique<Gateway>(self, incarnation, pool_, state_, placement_,
+                                       replication_limits(options_, shares), cache_.get(), &router_.map);
   throttle_ = std::make_unique<qos::Throttle>(incarnation, state_);
   permits_ = std::make_unique<qos::Permits>(self, state_, [this](Vid vid) { return gateway_->is_released(vid); });
   shares_ = std::make_unique<qos::FairShare>(self, state_, options_.fair_shares, router_.map.here());

@@ -41,7 +41,7 @@ class VdiShard final : public front::Host {
   VdiShard(const NodeOptions& options, const cluster::State& state, const cluster::Placement& placement,
            BufferPool& pool, Router& router, Uplink& uplink);
   // Before this, only the fronts, `counts` and `clients` may be used.
-  void open(NodeId self, Incarnation incarnation);
+  void open(const shard_message::Start& start);
   bool is_open() const { return gateway_ != nullptr; }
 
   // --- Inputs

@@ -15,7 +15,7 @@ void Worker::on_messages(Time now, ShardIndex, std::vector<ShardMessage>& batch,
 // --- The control plane
 
 void Worker::on(shard_message::Start& message) {
-  vdis_.open(message.self, message.incarnation);
+  vdis_.open(message);
   replica_.emplace(message.self, router_.map.here(), state_, placement_, stores_);
   housekeeping_at_ = now_;
 }
@@ -58,7 +58,8 @@ void Worker::on(shard_message::Advice& message) {
 }
 
 void Worker::on(shard_message::HandOver& message) {
-  vdis_.hand_over(std::move(message), *fx_);
+  const shard_message::HandOverRefused refused{message.vid};
+  if (!vdis_.hand_over(std::move(message), *fx_)) tell_node(refused);
   summary_due_ = true;
 }
 

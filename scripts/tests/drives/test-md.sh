@@ -67,7 +67,9 @@ load_disk() {
 load_disk 1000 & load=$!
 check "objects lie on both" eval "wait_until 20 'write-back' holds_some '$(node_dir 0)' && wait_until 20 'write-back' holds_some '$(disk_of 0 1)'"
 
-check "each disk of node 2 has a thread" eval '(( $(cat /proc/$(node_pid 2)/task/*/comm | grep -c sheep-loop) == 2 ))'
+threads() { cat /proc/"$(node_pid 2)"/task/*/comm | grep -c "$1"; }
+check "node 2 has several shards" test "$(threads sheep-shard)" -gt 0
+[[ -n $SD_STORE ]] || check "and a thread for the file store of its data drive" test "$(threads sheep-loop)" = 1
 
 phase "A cache on a disk"
 coded() { qemu-io -f raw "${@/#/-c}" "$(nbd_uri 1 coded)"; }
