@@ -52,6 +52,11 @@ Allocation allocation_of(const Entry& entry) {
   unsigned count = 0, full_runs = 0;
   for (const std::uint64_t word : blocks) {
     if (word == 0) continue;
+    if (word == UINT64_MAX) {
+      count += 64;
+      full_runs += 8;
+      continue;
+    }
     count += static_cast<unsigned>(std::popcount(word));
     std::uint64_t full = word & word >> 4;
     full &= full >> 2;

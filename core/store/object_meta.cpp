@@ -67,11 +67,12 @@ bool ObjectMeta::all_allocated(std::uint32_t first, std::uint32_t count) const {
   return true;
 }
 
+// Every reply needs it, and without a CPU instruction for it popcount is a call. Most words are empty or full.
 std::uint32_t ObjectMeta::allocated_blocks() const {
-  std::uint32_t n = 0;
-  for (const auto word : allocated)
-    if (word != 0) n += static_cast<std::uint32_t>(std::popcount(word));
-  return n;
+  std::uint32_t count = 0;
+  for (const std::uint64_t word : allocated)
+    count += word == UINT64_MAX ? 64 : word == 0 ? 0 : static_cast<std::uint32_t>(std::popcount(word));
+  return count;
 }
 
 void set_blocks(BlockMap& map, std::uint32_t first, std::uint32_t count, bool value) {

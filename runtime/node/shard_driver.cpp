@@ -86,7 +86,9 @@ void ShardDriver::watch_bell() {
 
 // --- Messages
 
-bool ShardDriver::has_messages() const { return !std::ranges::all_of(inbox_.from, &Mailbox<ShardMessage>::empty); }
+bool ShardDriver::has_messages() const {
+  return std::ranges::any_of(inbox_.from, [](const auto& mailbox) { return !mailbox.empty(); });
+}
 
 void ShardDriver::note_store_orders(const std::vector<ShardMessage>& batch) {
   for (const ShardMessage& message : batch)
@@ -96,7 +98,7 @@ void ShardDriver::note_store_orders(const std::vector<ShardMessage>& batch) {
 }
 
 bool ShardDriver::receive_messages() {
-  bool any = false;
+  if (!has_messages()) return false;
   for (std::size_t from = 0; from < inbox_.from.size(); ++from)
     for (unsigned count = 0; count < batches_at_once && !inbox_.from[from].empty(); ++count) {
       inbox_.from[from].take(batch_);
@@ -105,13 +107,12 @@ bool ShardDriver::receive_messages() {
       batch_.clear();
       for (const auto& stream : outbox_.arrived) at_.streams.adopt(stream->stream, stream->socket);
       outbox_.arrived.clear();
-      any = true;
     }
-  return any;
+  return true;
 }
 
 void ShardDriver::send_messages() {
-  if (inbox_.from.empty()) return;
+  if (std::ranges::all_of(outbox_.to, [](const auto& batch) { return batch.empty(); })) return;
   for (const auto& stream : outbox_.leaving) stream->socket = at_.streams.release(stream->stream);
   outbox_.leaving.clear();
   unsent_ = false;

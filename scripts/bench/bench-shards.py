@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Counts the instructions of each thread of a node with four drives that serves eight guests.
+"""Counts the instructions of each thread of a node with four drives that serves eight guests, in a cluster of three.
 
 Needs fio and valgrind, which counts user space only and runs one thread at a time.
 """
@@ -31,9 +31,9 @@ def start(cluster: Cluster, loops: int) -> Node:
     drives = [cluster.directory / f"drive{number}" for number in range(DRIVES)]
     for drive in drives:
         drive.mkdir()
-    own = ["--loops", loops, "--disks-only", *(word for drive in drives for word in ("--disk", drive))]
+    own = ["--disks-only", *(word for drive in drives for word in ("--disk", drive))]
     node = cluster.start(3, "--store", "extent", "--store-size", "2G", "--journal-size", "64", "--poll-us", "0",
-                         each=[[], [], own])[2]
+                         "--loops", str(loops), each=[[], [], own])[2]
     node.dog("cluster", "sideline", "off")  # valgrind makes it slow
     for guest in range(GUESTS):
         node.dog("vdi", "create", f"guest{guest}", "64M")

@@ -33,7 +33,7 @@ bool Router::forward(NodeId from, peer::Message& message) {
     return forward_to_drive(from, *request);
   const std::optional<ShardIndex> shard = shard_for(message);
   if (shard == map.here()) return false;
-  if (shard || map.here() != 0) outbox.send(shard.value_or(0), shard_message::Inbound{from, std::move(message)});
+  if (shard || map.here() != 0) outbox.emplace<shard_message::Inbound>(shard.value_or(0), from, std::move(message));
   return true;
 }
 
