@@ -8,15 +8,20 @@
 namespace sd::runtime {
 
 HangUpWatch::HangUpWatch(boost::asio::io_context& io, std::function<void(StreamId)> on_hang_up)
-    : epoll_(io), on_hang_up_(std::move(on_hang_up)) {}
+    : epoll_(io), on_hang_up_(std::move(on_hang_up)) {
+  open();
+}
+
+bool HangUpWatch::open() {
+  const int made = ::epoll_create1(EPOLL_CLOEXEC);
+  if (made < 0) return false;
+  epoll_.assign(made);
+  wait();
+  return true;
+}
 
 bool HangUpWatch::watch(int fd, StreamId stream) {
-  if (!epoll_.is_open()) {
-    const int made = ::epoll_create1(EPOLL_CLOEXEC);
-    if (made < 0) return false;
-    epoll_.assign(made);
-    wait();
-  }
+  if (!epoll_.is_open() && !open()) return false;
   epoll_event event{};
   event.events = EPOLLRDHUP | EPOLLONESHOT;  // resets are always reported
   event.data.u64 = stream;

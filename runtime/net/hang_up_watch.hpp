@@ -20,6 +20,7 @@ class HangUpWatch {
   void poll();
 
  private:
+  bool open();
   void wait();
 
   boost::asio::posix::stream_descriptor epoll_;
