@@ -162,7 +162,7 @@ def further_builds(jobs: int) -> Iterator[Step]:
         yield Step(f"tsan {name}", f"setarch -R build/tsan/bin/{name}", Load.BUSY_NODES, ("build tsan",))
     for name in "services http spread nfs".split():
         yield sanitized(name, "tsan", "release")
-    for name, options in (("chaos", "--short"), ("security", ""), ("vhost", "")):
+    for name, options in (("chaos", "--short"), ("vhost", "")):
         yield real(f"test-{name} tsan, shards", f"{SHARDS} scripts/sanitized.sh tsan {script(name)} {options}",
                    "release", Load.BUSY_NODES, ("build tsan",))
     for name in "http spread nfs sheepfs dog backup backup-s3 mirror".split():
@@ -177,7 +177,7 @@ def long_real_programs() -> Iterator[Step]:
     def busy(name: str, command: object) -> Step:
         return real(name, command, "release", Load.BUSY_NODES)
 
-    for name in "io fencing limits restarts".split():
+    for name in "io fencing limits restarts security".split():
         yield busy(f"test-{name}, shards", f"{SHARDS} {script(name)}")
     yield busy("test-dpdk", script("dpdk"))
     for store, names in (("extent", "io recovery md"), ("device", "ec full io recovery")):

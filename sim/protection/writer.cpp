@@ -90,8 +90,12 @@ void Writer::note_owner(const Link& link) {
   owner_applied_ = 0;
   const cluster::Vdi* vdi = site_.state().find(link.vdi);
   if (!vdi || vdi->known_as != link.client->served().identity) return;
-  for (const auto& machine : site_.world.nodes)
-    if (machine->running() && machine->standing().id == vdi->owner) owner_applied_ = machine->node()->state().applied;
+  for (const auto& machine : site_.world.nodes) {
+    if (!machine->running() || machine->standing().id != vdi->owner) continue;
+    if (machine->options().shards == 1) owner_applied_ = machine->node()->state().applied;
+    for (const auto& [shard, state] : machine->serving_shards())  // it may lag behind shard 0
+      if (NodeInvariants::serves(shard, vdi->vid)) owner_applied_ = state.applied;
+  }
 }
 
 // The snapshots show a passed barrier only if the next write also reaches a lagging owner in time, which is rare.

@@ -155,8 +155,8 @@ check "all copies are there" wait_recovered 0
 check "the drive is dismissed" md 0 dismiss "$(disk_of 0 1)"
 check "until here the load has seen no error and no wrong byte" eval "kill -0 $load && kill $load; wait $load; ! grep -iE 'verify.*(fail|bad)|error=|err= *[1-9]' '$work/fio.log'"
 check "node 1 finds the disk of another node" eval "stop_node 1 && stop_node 2 && mv '$(disk_of 1 1)' '$work/kept' && cp -a '$(disk_of 2 1)' '$(disk_of 1 1)' && start_node 2 --disk '$(disk_of 2 1)' && start_node 1 --disk '$(disk_of 1 1)' --disk '$(disk_of 1 2)'"
-check "and does not use it" disks 1 "s['disk1']['state'] == 'refused' and 'belongs to node' in s['disk1']['reason']"
-check "it is dismissed" md 1 dismiss "$(disk_of 1 1)"
+check "and does not use it" wait_until 60 "the refusal" disks 1 "s['disk1']['state'] == 'refused' and 'belongs to node' in s['disk1']['reason']"
+check "it is dismissed" wait_until 60 "the node to run" md 1 dismiss "$(disk_of 1 1)"
 check "all copies are made again" wait_healthy 0
 check "what was written is still there" reads_back 1
 
