@@ -378,6 +378,7 @@ private_cluster() {
   work=$SD_STATE/work
   mkdir "$work"
   use_free_ports
+  cluster_shell=$BASHPID
   trap end_private_cluster EXIT
   trap 'exit 130' INT
   trap 'exit 143' TERM
@@ -385,6 +386,7 @@ private_cluster() {
 before_end() { :; }  # a script that mounts something defines this anew
 end_private_cluster() {
   local code=$? children
+  (( BASHPID == cluster_shell )) || return  # a job that is killed right after its fork still has this trap
   before_end
   kill_all
   detach_loop_devices
