@@ -31,6 +31,17 @@ TEST(PeerLevels, WhatALaterOneBringsIsLeftOutBelowIt) {
   }
 }
 
+TEST(PeerLevels, AReplyNamesItsShardAlthoughItsSenderLagsBehindTheLog) {
+  std::string bytes;
+  encode(GatewayReply{1, Status::ok, {}, 3}, bytes, 4);
+  const auto all = std::as_bytes(std::span(bytes));
+  FrameHeader header;
+  ASSERT_EQ(decode_frame_header(all.first(frame_header_size), header), std::nullopt);
+  Message message;
+  ASSERT_EQ(decode(header, all.subspan(frame_header_size), {}, message), std::nullopt);
+  EXPECT_EQ(std::get<GatewayReply>(message).shard, 3);
+}
+
 TEST(PeerLevels, AnIntroductionIsReadByEverybody) {
   Hello hello{1, 0, 2, 3, Endpoint::v4(10, 0, 0, 1, 7000), {4}, {}, 9, {7, 11}};
   std::string bytes;

@@ -14,6 +14,17 @@ constexpr std::uint32_t old_release_frame_magic = 0x31504453;  // "SDP1"
 
 Payload* mutable_payload(Message& message) { return const_cast<Payload*>(payload_of(message)); }
 
+bool names_a_shard(const Message& message) {
+  return std::visit(
+      [](const auto& m) {
+        if constexpr (requires { m.shard; })
+          return m.shard != 0;
+        else
+          return false;
+      },
+      message);
+}
+
 }  // namespace
 
 const Payload* payload_of(const Message& message) {
@@ -35,6 +46,8 @@ bool is_about_objects(const Message& message) {
 }
 
 void encode(const Message& message, std::string& out, Level level) {
+  // The request has shown that the cluster is at that level, although this node's log does not say so yet.
+  if (level < shards_level && names_a_shard(message)) level = shards_level;
   const std::size_t start = out.size();
   const Payload* payload = payload_of(message);
   std::uint32_t payload_crc = 0;

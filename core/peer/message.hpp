@@ -167,10 +167,9 @@ struct Propose {
   static void fields(auto& m, auto& f) { f.rest(m.command); }
 };
 
-// The last field of a request and of its reply: the shard that made the request. Shard 0 adds no bytes, and no other
-// sends anything below shards_level. A reply has it at any level, because its sender may lag behind the log.
+// The last field of a request and of its reply: the shard that made the request. Shard 0 adds no bytes.
 void shard_field(auto& shard, auto& f) {
-  f.last(shard, ShardIndex{0});
+  if (f.level >= shards_level) f.last(shard, ShardIndex{0});
   f.demand(shard < max_shards);
 }
 
