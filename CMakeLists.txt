@@ -246,7 +246,7 @@ sd_folder(runtime_os runtime/os core_base core_node Boost::headers Boost::contex
 sd_folder(runtime_net runtime/net core_api core_base core_compat core_datagram core_node runtime_os secure)
 sd_folder(runtime_client runtime/client core_api core_base core_compat core_nbd core_space runtime_net runtime_os secure)
 sd_folder(runtime_vhost runtime/vhost core_node core_vhost runtime_net runtime_os)
-sd_folder(runtime_node runtime/node core_api core_base core_drives core_file_io core_node core_peer core_store runtime_net runtime_os runtime_vhost secure PkgConfig::URING PkgConfig::BLKID)
+sd_folder(runtime_node runtime/node core_api core_base core_file_io core_node core_peer core_store runtime_net runtime_os runtime_vhost secure PkgConfig::URING PkgConfig::BLKID)
 if(have_tests)
   target_link_libraries(runtime_node_test PRIVATE runtime_client)
   target_link_libraries(core_health_test PRIVATE core_admin)
