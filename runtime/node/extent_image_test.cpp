@@ -263,7 +263,12 @@ TEST_P(ExtentRegions, AFailedSyncFailsLaterOnesOfEveryRegionAndDriver) {
   real.fd = ::fcntl(drive_.image->fd(), F_DUPFD_CLOEXEC, 0);
   unsyncable.fd = ::open("/dev/null", O_RDWR | O_CLOEXEC);
   if (real.fd < 0 || unsyncable.fd < 0) FAIL() << "cannot open a descriptor";
-  ::dup2(unsyncable.fd, drive_.image->fd());
+  for (const auto& open : std::filesystem::directory_iterator("/proc/self/fd")) {  // a driver may have its own
+    std::error_code ignored;
+    const int fd = std::stoi(open.path().filename());
+    if (fd != real.fd && std::filesystem::equivalent(open.path(), drive_.image->path(), ignored))
+      ::dup2(unsyncable.fd, fd);
+  }
   for (const FileKind kind : region_kinds) driver_->start({Kind::sync, {kind}, 0, 0, 0, {}});
   for (const DiskDone& done : wait_for(std::size(region_kinds))) EXPECT_EQ(done.status, Status::io_error);
   ::dup2(real.fd, drive_.image->fd());
