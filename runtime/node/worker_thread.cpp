@@ -106,7 +106,7 @@ class WorkerThread::Own final : ShardDriver::Thread {
   Worker worker_;
   StreamDriver streams_;
   ShardDriver driver_;
-  bool ends_ = false;
+  std::atomic<bool> ends_{false};
 };
 
 WorkerThread::WorkerThread(const LoopOptions& options, ShardIndex index, BufferPool& pool, ShardInboxes& inboxes,
@@ -123,7 +123,12 @@ WorkerThread::WorkerThread(const LoopOptions& options, ShardIndex index, BufferP
 }
 
 WorkerThread::~WorkerThread() {
-  post([this] { own_->ends_ = true; });
+  {
+    const std::lock_guard lock(mutex_);
+    own_->ends_ = true;
+    own_->io_.stop();
+    own_->reactor_.wake();
+  }
   thread_.join();
 }
 
