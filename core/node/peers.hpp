@@ -212,7 +212,7 @@ class Peers final : public StreamHandler, private Links::Transport {
   std::map<StreamId, ShardIndex> from_shards_;  // of `in_`: the sender's shard
   std::map<StreamId, ShardIndex> moved_;        // of both: the shard of this node that has it
   Time greet_at_ = 0;                           // a node of another cluster, not before
-  StreamEffects* fx_ = nullptr;                 // of the call of `links_` under way
+  StreamEffects* fx_ = nullptr;                 // of the current call of `links_`
   std::string fatal_;
   Time report_old_release_at_ = 0;  // not before
 };

@@ -15,7 +15,7 @@ struct StreamDriver::Stream {
   StreamId id;
   Endpoint dialed;  // none: the other side has dialed
   bool connecting = false;
-  bool reading = false;     // a wait for input is under way, or a read is about to run
+  bool reading = false;     // a wait for input is in flight, or a read is about to run
   bool write_wait = false;  // the socket is full
   bool noted = false;       // in to_write_
   bool batched = false;     // write_together has taken some of its output
