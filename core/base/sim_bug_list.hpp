@@ -156,6 +156,8 @@
   X(shard_outlives_lease, "a shard serves until shard 0 tells it that the lease has ended")                           \
   X(unlock_for_other_shard, "a shard releases the locks of another shard's clients")                                  \
   X(barrier_skips_shards, "after a group cut, a shard does not wait for the other shards of its node")                \
+  X(direct_ignores_fences, "a drive's shard takes a write that the owner's later query has fenced")                   \
+  X(horizon_skips_shards, "shard 0 promises that no old write will be retried, without asking the others")            \
   X(direct_write_during_move, "a drive's shard writes to an object that shard 0 is moving or copying")                \
   X(cache_outlives_owner, "an owner's cache keeps what it held when somebody else had the disk in between")           \
   X(sweep_skips_changed, "a sweep takes an object for whole that was written since the last one")                     \

@@ -7,6 +7,7 @@
 namespace sd {
 
 void DirectReplica::on_rules(DirectRules&& rules) {
+  if (SD_BUG(direct_ignores_fences)) rules.fences.clear();
   for (const auto& fence : rules.fences) fences_.add(state_, fence);
   for (std::uint64_t n = rules_.admitted; n < rules.admitted; ++n, passed_.pop_front())
     if (const auto at = by_object_.find(passed_.front()); --at->second == 0) by_object_.erase(at);

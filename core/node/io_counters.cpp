@@ -20,7 +20,7 @@ void IoCounters::on_request(const front::Ticket& ticket, const IoRequest& io) {
 void IoCounters::on_answer(Time now, const front::Ticket& ticket, Status status) {
   const auto at = disks_.find(ticket.disk);
   if (at == disks_.end()) return;
-  ++answers_;
+  if (changed_ && !std::exchange(at->second.changed, true)) changed_->push_back(ticket.disk);
   client::Traffic& t = at->second.traffic;
   const auto taken = static_cast<std::uint64_t>((now - ticket.began) / microseconds(1));
   t.errors += status != Status::ok;
@@ -60,6 +60,26 @@ client::TrafficReport IoCounters::by_disk(Time now, const cluster::State& state)
       report.disks.push_back({vdi->name, counted.traffic});
   }
   return report;
+}
+
+std::vector<VdiTraffic> IoCounters::take_changes() {
+  if (!changed_) {
+    changed_.emplace();
+    for (const auto& [known_as, counted] : disks_) changed_->push_back(known_as);
+  }
+  std::vector<VdiTraffic> changes;
+  for (const std::uint64_t known_as : *changed_) {
+    const auto at = disks_.find(known_as);
+    if (at == disks_.end()) continue;
+    at->second.changed = false;
+    changes.push_back({at->second.vid, known_as, at->second.traffic});
+  }
+  changed_->clear();
+  return changes;
+}
+
+void IoCounters::apply(const std::vector<VdiTraffic>& changes) {
+  for (const VdiTraffic& each : changes) disks_[each.known_as] = {each.vid, each.traffic};
 }
 
 void IoCounters::describe(ShardCounts& s) const {

@@ -48,8 +48,7 @@ client::CacheHitList Node::Impl::Fronts::cache_hits() const {
 
 client::TrafficReport Node::Impl::Fronts::traffic() const {
   client::TrafficReport report = node_.vdis.counters().by_disk(node_.now_, state());
-  for (const ShardSummary& each : node_.workers.summaries())
-    if (each.traffic) report.disks.insert(report.disks.end(), each.traffic->disks.begin(), each.traffic->disks.end());
+  for (auto& each : node_.workers.traffic().by_disk(node_.now_, state()).disks) report.disks.push_back(std::move(each));
   if (report.disks.size() > wire::max_elements) report.disks.resize(wire::max_elements);
   return report;
 }

@@ -83,7 +83,7 @@ void Node::Impl::on_worker_message(ShardIndex from, shard_message::Any& message,
     const front::Ticket ticket{.id = done->ticket};
     ticket.id == 0 ? chores->on_compared(*done) : fronts.clients.on_io(now_, ticket, std::move(*done), fx);
   } else if (const auto* summary = get_if<m::Summary>(&message)) {
-    workers.on_summary(from, std::move(**summary));
+    workers.on_summary(from, std::move(**summary), control.state());
   } else if (const auto* direct = get_if<DirectReport>(&message)) {
     replica->on_direct_report(now_, *direct, replica_fx);
   } else if (auto* proposal = get_if<m::Propose>(&message)) {

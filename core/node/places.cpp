@@ -92,16 +92,21 @@ std::string Places::name_of_origin(StreamId stream) const {
   return at == places_.end() || at->second.from == Endpoint{} ? "this machine" : address_text(at->second.from);
 }
 
+void Places::find_overdue(Time now, const StreamTable& streams, std::map<StreamId, Time>& strangers,
+                          std::vector<StreamId>& late) {
+  for (auto at = strangers.begin(); at != strangers.end();) {
+    const StreamHandler* handler = streams.find(at->first);
+    const Introduction introduction = handler ? handler->introduction(at->first) : Introduction::done;
+    if (introduction == Introduction::under_way) at->second = now;  // it is not the one that is waited for
+    const bool is_late = introduction == Introduction::awaited && now >= at->second + patience;
+    if (is_late) late.push_back(at->first);
+    at = is_late || introduction == Introduction::done ? strangers.erase(at) : std::next(at);
+  }
+}
+
 std::vector<StreamId> Places::overdue(Time now, const StreamTable& streams) {
   std::vector<StreamId> late;
-  for (Of& of : services_)
-    for (auto at = of.strangers.begin(); at != of.strangers.end();) {
-      const StreamHandler* handler = streams.find(at->first);
-      const Introduction introduction = handler ? handler->introduction(at->first) : Introduction::done;
-      if (introduction == Introduction::under_way) at->second = now;  // it is not the one that is waited for
-      if (introduction == Introduction::awaited && now >= at->second + patience) late.push_back(at->first);
-      at = introduction == Introduction::done ? of.strangers.erase(at) : std::next(at);
-    }
+  for (Of& of : services_) find_overdue(now, streams, of.strangers, late);
   for (const StreamId stream : late) remove(stream);
   return late;
 }

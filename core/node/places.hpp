@@ -39,6 +39,9 @@ class Places {
   std::string name_of_origin(StreamId stream) const;  // for people, without the port
   // Those that have lost their places for want of an introduction. To be asked each second or so.
   std::vector<StreamId> overdue(Time now, const StreamTable& streams);
+  // Moves such streams from `strangers` to `late`, and removes those that have completed their handshake or are gone.
+  static void find_overdue(Time now, const StreamTable& streams, std::map<StreamId, Time>& strangers,
+                           std::vector<StreamId>& late);
 
   std::size_t taken(Service service) const { return services_[index(service)].taken; }
   std::size_t quota(Service service) const { return services_[index(service)].quota; }

@@ -12,6 +12,7 @@ constexpr std::uint32_t whole = Scenario::object, piece = limits::piece_size / l
 constexpr Shape replicated{.nodes = 4, .copies = 3, .gateways = 1, .objects = 4, .op_timeout = seconds(120)};
 constexpr Shape coded{
     .nodes = 5, .copies = 3, .data_strips = 2, .gateways = 1, .objects = 4, .op_timeout = seconds(120)};
+constexpr Shape sharded{.nodes = 4, .copies = 3, .gateways = 1, .objects = 4, .op_timeout = seconds(120), .shards = 3};
 
 // The last node is a gateway, whose change is applied but gets no reply. Neither `owner` nor `next` leads.
 struct Cluster {
@@ -133,7 +134,7 @@ std::string retry_after(Job job, const Shape& shape) {
 }
 
 TEST(Retry, IsAwaitedByReclaimFlattenAndConversion) {
-  for (const Shape& shape : {replicated, coded})
+  for (const Shape& shape : {replicated, coded, sharded})
     for (const Job job : all_jobs) EXPECT_EQ(retry_after(job, shape), "") << static_cast<int>(job);
 }
 
@@ -174,6 +175,7 @@ TEST(Retry, PlantedBugsAreCaught) {
   expect_wrong_data(SimBug::retry_at_idle_object, retry_after_the_object_left_the_cache);
   for (const Job job : all_jobs)
     expect_wrong_data(SimBug::discard_before_retry, [&] { return retry_after(job, replicated); });
+  expect_wrong_data(SimBug::horizon_skips_shards, [] { return retry_after(Job::reclaim, sharded); });
   expect_wrong_data(SimBug::write_over_open_trim, [] { return retry_trim_of_shared_data(replicated, whole, false); });
   expect_wrong_data(SimBug::forget_earlier_trims, [] { return retry_trim_of_shared_data(replicated, whole, true); });
 }

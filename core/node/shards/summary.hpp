@@ -1,7 +1,7 @@
 // What operators and the control plane need to know of a shard's VDIs. Other shards send it to shard 0 every 100 ms.
 #pragma once
 #include <map>
-#include <optional>
+#include <vector>
 
 #include "core/node/metrics.hpp"
 #include "core/volume/volume.hpp"
@@ -32,6 +32,12 @@ struct ShardClients {
   std::map<std::string, client::SocketStatus> sockets;
 };
 
+struct VdiTraffic {
+  Vid vid = 0;
+  std::uint64_t known_as = 0;
+  client::Traffic traffic;
+};
+
 struct ShardSummary {
   std::uint64_t update = 0;   // the number of the last one that the shard has applied
   std::uint64_t applied = 0;  // of the log
@@ -40,7 +46,7 @@ struct ShardSummary {
   ShardCounts counts;
   ShardClients clients;
   std::map<Vid, Volume::CacheHits> cache_hits;
-  std::optional<client::TrafficReport> traffic;  // nothing: unchanged
+  std::vector<VdiTraffic> traffic;  // only what has changed since the last summary
 };
 
 }  // namespace sd

@@ -1,5 +1,7 @@
 #include "core/node/shards/vdi_shard.hpp"
 
+#include "core/base/sim_bug.hpp"
+
 namespace sd {
 
 namespace {
@@ -148,7 +150,7 @@ bool VdiShard::on_message(NodeId from, peer::Message& message) {
     shares_->on_report(now_, from, *report);
     router_.forward_to_next(from, message);
   } else if (const auto* horizon = std::get_if<peer::HorizonQuery>(&message)) {
-    if (gateway_->has_passed(*horizon) && !router_.forward_to_next(from, message))
+    if (gateway_->has_passed(*horizon) && (SD_BUG(horizon_skips_shards) || !router_.forward_to_next(from, message)))
       gateway_->on_retry_message(now_, from, message, gateway_fx_);
   } else if (on_permit_message(from, message)) {
     carry_limits();

@@ -98,6 +98,7 @@ class VdiShard final : public front::Host {
   std::size_t requests() const { return gateway_->under_way() + throttle_->waiting(); }
   const Gateway& gateway() const { return *gateway_; }
   const IoCounters& counters() const { return counters_; }
+  IoCounters& counters() { return counters_; }
   ShardCounts counts() const;
   ShardClients clients() const;
   client::SocketStatus status_of(const front::VhostSockets::Socket& socket) const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
+#include "core/node/places.hpp"
 
 namespace sd {
 
@@ -75,8 +76,7 @@ void Worker::send_summary() {
   summary->counts = vdis_.counts();
   summary->clients = vdis_.clients();
   if (options_.cache_bytes > 0) summary->cache_hits = vdis_.gateway().cache_hits();
-  const std::pair traffic(vdis_.counters().answers(), state_.applied);
-  if (std::exchange(traffic_sent_, traffic) != traffic) summary->traffic = vdis_.counters().by_disk(now_, state_);
+  summary->traffic = vdis_.counters().take_changes();
   tell_node(std::move(summary));
 }
 
@@ -91,6 +91,7 @@ void Worker::tick(Time now, Effects& effects) {
     vdis_.tick_fronts(effects);
     vdis_.latency.tick(now, router_.self, state_, vdis_.serving());
     vdis_.work_in_background();
+    Places::find_overdue(now, streams_, in_handshake_, effects.close);
     links_.drop_stuck(now, effects);
     if (DirectReport report = replica_->take_report(); report.requests > 0) tell_node(std::move(report));
     reported_.clear();

@@ -88,6 +88,7 @@ class Worker final : public Shard, private VdiShard::Uplink, private front::Requ
   Router router_;
   StreamTable streams_;
   std::map<StreamId, std::string> origins_;  // of NBD clients
+  std::map<StreamId, Time> in_handshake_;    // some of those; see Places
   StreamId guests_ = 0;                      // so many have connected
   VdiShard vdis_;
   ShardLinks links_;
@@ -99,7 +100,6 @@ class Worker final : public Shard, private VdiShard::Uplink, private front::Requ
   boost::container::flat_set<Vid> reported_;                   // as used, since the last housekeeping
   bool asked_current_ = false;
   bool summary_due_ = false;
-  std::pair<std::uint64_t, std::uint64_t> traffic_sent_;  // replies and log index, at the time
   Time housekeeping_at_ = never;
   // Of the current call:
   Time now_ = 0;

@@ -96,6 +96,7 @@ void Worker::on(shard_message::Stream& message) {
   if (auto* client = std::get_if<MovingStream::Client>(&message->what)) {
     streams_.adopt(stream, vdis_.nbd);
     origins_[stream] = client->origin;
+    in_handshake_[stream] = now_;
     vdis_.nbd.adopt(now_, *client->connection, *fx_);
     summary_due_ = true;
     return;

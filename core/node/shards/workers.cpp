@@ -62,10 +62,10 @@ void Workers::publish_rules(const Replica& replica, bool member, std::span<const
   }
 }
 
-void Workers::on_summary(ShardIndex from, ShardSummary&& summary) {
-  ShardSummary& known = summaries_[from - 1];
-  if (!summary.traffic) summary.traffic = std::move(known.traffic);
-  known = std::move(summary);
+void Workers::on_summary(ShardIndex from, ShardSummary&& summary, const cluster::State& state) {
+  traffic_.apply(summary.traffic);
+  if (!summary.traffic.empty()) traffic_.forget_deleted(state);
+  summaries_[from - 1] = std::move(summary);
 }
 
 }  // namespace sd

@@ -1,6 +1,7 @@
 // Shard 0's side of the workers that serve VDIs: what it has told them, and what they have told it.
 #pragma once
 #include "core/member/replica.hpp"
+#include "core/node/io_counters.hpp"
 #include "core/node/shards/router.hpp"
 
 namespace sd {
@@ -30,12 +31,14 @@ class Workers {
   // At the end of each step, directly after the orders for stores.
   void publish_rules(const Replica& replica, bool member, std::span<const member_detail::Fences::Fence> fences);
 
-  void on_summary(ShardIndex from, ShardSummary&& summary);
+  void on_summary(ShardIndex from, ShardSummary&& summary, const cluster::State& state);
   const std::vector<ShardSummary>& summaries() const { return summaries_; }  // from shard 1 on
+  const IoCounters& traffic() const { return traffic_; }
 
  private:
   Router& router_;
   std::vector<ShardSummary> summaries_;
+  IoCounters traffic_;
   shard_message::Lease lease_;
   std::uint64_t update_ = 0;
   std::uint64_t last_serving_update_ = 0;

@@ -54,3 +54,12 @@ def test_requests_sent_together_with_the_handshake_move_too(cluster):
             received = connection.makefile("rb").read(greeting + export + reply)
             assert struct.unpack(">IIQ", received[-reply:]) == (0x67446698, 0, 1)
         assert attach(node, name).pread(BLOCK, 0) == name.encode() * BLOCK
+
+
+def test_a_refused_client_that_stays_silent_is_closed(cluster):
+    node = start(cluster)[0]
+    node.dog("vdi", "lock", "transfer", "a", "new", "--from", "old")
+    export = b"a?exclusive=old"
+    with socket.create_connection((HOST, node.nbd_port), timeout=60) as connection:
+        connection.sendall(struct.pack(">I8sIII", 3, b"IHAVEOPT", 7, len(export) + 6, len(export)) + export + bytes(2))
+        assert b"is fenced" in connection.makefile("rb").read()
