@@ -117,6 +117,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::share_in_arrival_order, SimBug::mapped_write_fails_when_full, SimBug::disconnect_without_flush,
     SimBug::keep_slow_leader, SimBug::never_evacuate, SimBug::serve_while_evacuating, SimBug::verify_slow_chunks,
     SimBug::never_write_through, SimBug::direct_ignores_fences, SimBug::horizon_skips_shards,
+    SimBug::unregistered_holder_writes, SimBug::unregister_without_barrier,
     SimBug::sideline_last_copy, SimBug::sideline_over_history, SimBug::never_ask_sidelined,
     SimBug::slow_without_comparing, SimBug::ignore_unanswered,
     SimBug::read_from_slow, SimBug::no_readmission_backoff, SimBug::readmit_without_trial,

@@ -38,10 +38,31 @@ struct VdiReadmitHolder {
   std::string name, holder;
   static void fields(auto& s, auto&& f) { f(s.name, s.holder); }
 };
+// -> Success; see cluster::RegisterHolder
+struct VdiRegisterHolder {
+  static constexpr std::uint32_t number = 1660;
+  static constexpr bool needs_current_state = true;
+  std::string name, holder, group = {};
+  static void fields(auto& s, auto&& f) { f(s.name, s.holder, s.group); }
+};
+// -> Success, also if the holder is not registered
+struct VdiUnregisterHolder {
+  static constexpr std::uint32_t number = 1661;
+  static constexpr bool needs_current_state = true;
+  std::string name, holder;
+  static void fields(auto& s, auto&& f) { f(s.name, s.holder); }
+};
+struct RegistrationEntry {  // see cluster::Registration
+  std::string holder, group;
+  std::uint64_t id = 0;
+  static void fields(auto& s, auto&& f) { f(s.holder, s.group, s.id); }
+};
 struct HolderConnectionEntry {
   std::string node;      // its address
   std::uint64_t id = 0;  // DiskUser::id there
+  std::uint64_t registration = 0;
   static void fields(auto& s, auto&& f) { f(s.node, s.id); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.registration); }
 };
 struct HolderEntry {
   std::string vdi;
@@ -49,7 +70,9 @@ struct HolderEntry {
   bool reserved = false;  // see cluster::DiskLock
   std::vector<HolderConnectionEntry> connections;
   std::vector<std::string> fenced;
+  std::vector<RegistrationEntry> registered = {};
   static void fields(auto& s, auto&& f) { f(s.vdi, s.holder, s.reserved, s.connections, s.fenced); }
+  static void tagged_fields(auto& s, auto& f) { f.at(6)(s.registered); }
 };
 struct HolderPage {
   std::vector<HolderEntry> entries;  // by vid

@@ -42,25 +42,27 @@ struct Unsupported {
   static void fields(auto&, auto&&) {}
 };
 
-using SdRequest = OneOf<
-    Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi, GetVdiInfo,
-    ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster, GetStoreList, Snapshot,
-    Cleanup, KillNode, GetClusterInfo, AlterClusterCopy, AlterVdiCopy, EnableRecover, DisableRecover, CompleteRecovery,
-    GetRecovery, SetRecovery, FlushDelCache, DeleteCache, GetCacheInfo, CachePurge, MdInfo, MdPlug, MdUnplug, Reweight,
-    GetLogLevel, SetLogLevel, Stat, ClusterStatus, VdiList, VdiRead, VdiWrite, VdiFlush, NodeDetail, ClusterCheck,
-    VdiCreate, VdiDelete, VdiDiscard, VdiResize, NodeDrain, GraceTime, RecoverForce, NodeRecovery, SetThrottle,
-    VdiCheck, VdiAlterCopy, ClusterAlterCopy, VdiLock, VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack,
-    DiskTraffic, NodeStop, VdiSnapshot, VdiClone, VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure,
-    SecurityStatus, VdiGrant, VdiGrants, VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks,
-    NodeDiskChange, UpgradeStatus, UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock,
-    VdiReadmitHolder, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies, SpaceUsage, DismissDrive,
-    DegradedVdis, VdiPins, SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten, VdiAttach, VdiDetach, ListAttachments,
-    NodeDrives, VdiDetails, VdiReplace, GroupEdit, GroupList, GroupSnapshot, GroupRollback, GroupClone, TrashRetention,
-    TrashList, TrashRestore, TrashPurge, ScheduleSet, ScheduleDelete, ScheduleRunNow, ScheduleList, NextBackupJobs,
-    ReportBackup, MirrorSet, MirrorSync, MirrorPromote, MirrorDemote, MirrorDelete, MirrorList, MirrorJobs,
-    MirrorReport, MirrorHello, MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance, NodeLabelList,
-    PoolList, PoolSet, PoolDelete, VdiSet, SetScrubPeriod, MirrorChanges, MirrorRepairs, MirrorStored,
-    MirrorCheckedWrite, MirrorDigestBlocks, MirrorErase, MirrorSeed, MirrorBlockDigests, MirrorRead, MirrorRefill>;
+using SdRequest =
+    OneOf<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
+          GetVdiInfo, ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster,
+          GetStoreList, Snapshot, Cleanup, KillNode, GetClusterInfo, AlterClusterCopy, AlterVdiCopy, EnableRecover,
+          DisableRecover, CompleteRecovery, GetRecovery, SetRecovery, FlushDelCache, DeleteCache, GetCacheInfo,
+          CachePurge, MdInfo, MdPlug, MdUnplug, Reweight, GetLogLevel, SetLogLevel, Stat, ClusterStatus, VdiList,
+          VdiRead, VdiWrite, VdiFlush, NodeDetail, ClusterCheck, VdiCreate, VdiDelete, VdiDiscard, VdiResize, NodeDrain,
+          GraceTime, RecoverForce, NodeRecovery, SetThrottle, VdiCheck, VdiAlterCopy, ClusterAlterCopy, VdiLock,
+          VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack, DiskTraffic, NodeStop, VdiSnapshot, VdiClone,
+          VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
+          VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
+          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
+          DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies, SpaceUsage, DismissDrive, DegradedVdis, VdiPins,
+          SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten, VdiAttach, VdiDetach, ListAttachments, NodeDrives,
+          VdiDetails, VdiReplace, GroupEdit, GroupList, GroupSnapshot, GroupRollback, GroupClone, TrashRetention,
+          TrashList, TrashRestore, TrashPurge, ScheduleSet, ScheduleDelete, ScheduleRunNow, ScheduleList,
+          NextBackupJobs, ReportBackup, MirrorSet, MirrorSync, MirrorPromote, MirrorDemote, MirrorDelete, MirrorList,
+          MirrorJobs, MirrorReport, MirrorHello, MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance,
+          NodeLabelList, PoolList, PoolSet, PoolDelete, VdiSet, SetScrubPeriod, MirrorChanges, MirrorRepairs,
+          MirrorStored, MirrorCheckedWrite, MirrorDigestBlocks, MirrorErase, MirrorSeed, MirrorBlockDigests, MirrorRead,
+          MirrorRefill, VdiRegisterHolder, VdiUnregisterHolder>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

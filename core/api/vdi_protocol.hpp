@@ -15,8 +15,9 @@ struct VdiList {                                      // -> Data(VdiPage)
   std::uint32_t first_vid = 0;  // only VDIs from this number on
   std::string name;             // only this one, unless empty
   bool with_status = false;     // for this the node examines all VDIs
+  std::string tag = {};         // only the snapshots with this tag, unless empty
   static void fields(auto& s, auto&& f) { f(s.first_vid, s.name); }
-  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.with_status); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.with_status, s.tag); }
 };
 struct VdiCreate {  // -> Vdi
   static constexpr std::uint32_t number = 1007;
@@ -34,8 +35,9 @@ struct VdiDelete {  // -> Success
   bool force = false;                        // also if somebody has attached it exclusively
   std::optional<std::uint32_t> keep_s = {};  // in the trash; absent: usual_keep_s
   bool dry_run = false;                      // only reply whether it would be refused
+  bool leave_snapshots = false;              // see cluster::TrashVdi
   static void fields(auto& s, auto&& f) { f(s.name, s.force); }
-  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.keep_s, s.dry_run); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.keep_s, s.dry_run, s.leave_snapshots); }
 };
 // -> Success; see cluster::SetVdi
 struct VdiSet {

@@ -104,6 +104,8 @@ inline constexpr Level keeping_level = 5;
 inline constexpr Level coded_blocks_level = 5;
 // A node spreads its VDIs over its shards, which have connections of their own: docs/design/shards.md.
 inline constexpr Level shards_level = 5;
+// Holders can be registered (cluster/registrations.hpp).
+inline constexpr Level registrations_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -315,7 +315,8 @@ using CommandBody =
           PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention, TrashVdi, RestoreFromTrash, PurgeFromTrash,
           SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror, ReportMirror,
           BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi,
-          MarkRangesClean, SetScrubPeriod, MarkScrub, BeginRepairs, EraseInTransfer, NoteDamage, SeedTransfer>;
+          MarkRangesClean, SetScrubPeriod, MarkScrub, BeginRepairs, EraseInTransfer, NoteDamage, SeedTransfer,
+          RegisterHolder, UnregisterHolder>;
 
 struct Command {
   NodeId proposer = 0;

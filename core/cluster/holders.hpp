@@ -17,11 +17,10 @@
 #include <string_view>
 #include <vector>
 
-#include "core/cluster/records.hpp"
+#include "core/cluster/registrations.hpp"
 
 namespace sd::cluster {
 
-inline constexpr std::size_t max_holder_name = 128;
 inline constexpr std::size_t max_holder_connections = 256;  // to one VDI
 // Fenced holders of one VDI, and of all together (below 20 MB). When a list is full, breaking a lock is refused:
 // dropping an old entry would readmit that holder.
@@ -30,13 +29,18 @@ inline constexpr std::size_t max_fenced = 4096, max_fenced_in_all = 1u << 17;
 inline constexpr std::string_view holder_name_rule =
     "a holder's name has 1 to 128 letters, digits and the characters . _ - : @ +";
 bool valid_holder_name(std::string_view name);
+inline bool may_attach_as(std::string_view name) { return valid_holder_name(name) || needs_registration(name); }
 
 struct HolderConnection {
   NodeId node = 0;
   Incarnation incarnation = 0;
   std::uint64_t stream = 0;
-  friend bool operator==(const HolderConnection&, const HolderConnection&) = default;
+  std::uint64_t registration = 0;  // Registration::id of its holder, or 0; no part of its identity
+  friend bool operator==(const HolderConnection& a, const HolderConnection& b) {
+    return a.node == b.node && a.incarnation == b.incarnation && a.stream == b.stream;
+  }
   static void fields(auto& c, auto& f) { f(c.node, c.incarnation, c.stream); }
+  static void tagged_fields(auto& c, auto& f) { f.at(4)(c.registration); }
 };
 
 struct HolderName {
@@ -50,11 +54,23 @@ struct Holders {
   std::string current;                        // empty: no named holder has the lock
   std::vector<HolderConnection> connections;  // of `current`, at nodes that are up
   std::vector<HolderName> fenced;             // oldest first
+  std::vector<Registration> registered = {};  // the first is `current`, and `connections` are those of all
 
+  // Null if there is none.
+  const Registration* registration(std::string_view holder) const {
+    const auto at = std::ranges::find(registered, holder, &Registration::holder);
+    return at == registered.end() ? nullptr : &*at;
+  }
+  const Registration* registration(std::uint64_t id) const {
+    const auto at = std::ranges::find(registered, id, &Registration::id);
+    return at == registered.end() ? nullptr : &*at;
+  }
+  bool has_lock(std::string_view name) const { return current == name || registration(name); }
   bool has(const HolderConnection& connection) const {
     return std::ranges::find(connections, connection) != connections.end();
   }
   bool is_fenced(std::string_view name) const {
+    if (needs_registration(name)) return !registration(name);
     return std::ranges::find(fenced, name, &HolderName::text) != fenced.end();
   }
   static void fields(auto& h, auto& f) {
@@ -62,6 +78,7 @@ struct Holders {
     f.list(h.connections, max_holder_connections);
     f.list(h.fenced, max_fenced);
   }
+  static void tagged_fields(auto& h, auto& f) { f.at(4).list(h.registered, max_registrations); }
 };
 
 // --- Commands. `vid` and `known_as` name the VDI as in State::disk.

@@ -152,5 +152,52 @@ TEST_F(HeldState, HasNoHoldersBelowTheirLevel) {
   EXPECT_EQ(transfer("vm"), Status::not_supported);
 }
 
+class Registered : public HeldState {
+ protected:
+  Registered() {
+    EXPECT_EQ(add("m~a"), Status::not_supported);
+    for (auto& [id, member] : state.members) member.newest = registrations_level;
+    run(RaiseLevel{registrations_level});
+  }
+  Status add(const std::string& holder, const std::string& group = {}) {
+    return run(RegisterHolder{a().disk(), {holder, group}});
+  }
+};
+
+TEST_F(Registered, HolderKeepsTheLockWithoutConnectionsAndLeavesNoRecord) {
+  for (const char* name : {"a", "~a", "m~", "m~a~b"}) EXPECT_EQ(add(name), Status::invalid);
+  EXPECT_EQ(attach("m~a", 1), Status::forbidden);
+  ASSERT_EQ(add("m~a"), Status::ok);
+  const UnregisterHolder remove{a().disk(), state.applied};
+  EXPECT_EQ(add("m~a"), Status::ok);
+  EXPECT_EQ(add("m~a", "g"), Status::exists);
+  ASSERT_EQ(attach("m~a", 1), Status::ok);
+  EXPECT_EQ(detach(1, How::orderly), Status::ok);
+  EXPECT_EQ(add("m~b"), Status::locked);
+  EXPECT_EQ(attach("vm", 1), Status::locked);
+  EXPECT_EQ(run(remove), Status::ok);
+  EXPECT_TRUE(state.holders.empty());
+  ASSERT_EQ(add("m~a"), Status::ok);
+  EXPECT_EQ(run(remove), Status::ok);
+  EXPECT_TRUE(a().lock.held()) << "after a duplicate";
+  EXPECT_EQ(unlock(), Status::ok);
+  EXPECT_TRUE(state.holders.empty());
+}
+
+TEST_F(Registered, GroupIsBoundedAndStored) {
+  for (std::size_t i = 0; i < max_registrations; ++i) ASSERT_EQ(add("m~" + std::to_string(i), "g"), Status::ok);
+  EXPECT_EQ(add("m~x", "g"), Status::no_space);
+  EXPECT_EQ(add("m~x", "h"), Status::locked);
+  ASSERT_EQ(attach("m~0", 1), Status::ok);
+  ASSERT_EQ(attach("m~1", 2), Status::ok);
+  std::string bytes;
+  state.encode(bytes);
+  state = State::decode(bytes).value();
+  EXPECT_EQ(run(UnregisterHolder{a().disk(), holders().registration("m~0")->id}), Status::ok);
+  EXPECT_EQ(holders().connections, (std::vector<HolderConnection>{{2, 1, 7}}));
+  EXPECT_EQ(transfer("vm"), Status::ok);
+  EXPECT_EQ(attach("m~2", 3), Status::forbidden);
+}
+
 }  // namespace holders_test
 }  // namespace sd::cluster

@@ -90,9 +90,12 @@ Result perform(State& state, std::uint64_t index, const AttachHolder&);
 Result perform(State& state, std::uint64_t index, const DetachHolder&);
 Result perform(State& state, std::uint64_t index, const TransferLock&);
 Result perform(State& state, std::uint64_t index, const ReadmitHolder&);
+Result perform(State& state, std::uint64_t index, const RegisterHolder&);
+Result perform(State& state, std::uint64_t index, const UnregisterHolder&);
 void set_lock(State& state, Vdi& vdi, const DiskLock& lock);
 void give_to_holder(State& state, std::uint64_t index, Vdi& vdi, const std::string& holder);
 void release_lock(State& state, std::uint64_t index, Vdi& vdi);
+void raise_lock_index(std::uint64_t index, DiskLock& lock);
 // After a change of the members: drops the connections and unnamed locks of nodes that are gone.
 void end_locks_of_absent(State& state, std::uint64_t index);
 

@@ -232,6 +232,7 @@ Result perform(State& state, std::uint64_t index, const MoveOn& move) {
   successor.created_s = vdi->created_s;
   successor.is_protected = vdi->is_protected;
   successor.read_only = vdi->read_only;
+  successor.token = vdi->token;
   successor.charged = vdi->charged;
   state.lookup.add(successor);
   return {Status::ok, vid};

@@ -17,15 +17,9 @@ std::expected<Vdi*, Status> lockable(State& state, Vid vid, std::uint64_t known_
   return &state.vdis.at(found->vid);
 }
 
-// The holder stays, and owners reject the writes that were forwarded before this index.
-void raise_lock_index(std::uint64_t index, DiskLock& lock) {
-  if (SD_BUG(reconnect_without_barrier)) return;
-  lock.first_index = lock.since();
-  lock.index = index;
-}
-
 // False if the lists are full.
 bool fence_holder(State& state, const Vdi& vdi, const std::string& name) {
+  if (needs_registration(name)) return true;
   if (!state.can_fence(vdi)) return false;
   if (!SD_BUG(forget_fenced_holder)) state.holders[vdi.known_as].fenced.push_back({name});
   return true;
@@ -58,9 +52,17 @@ const Holders& State::holders_of(const Vdi& vdi) const {
 }
 
 bool State::can_fence(const Vdi& vdi) const {
+  if (!holders_of(vdi).registered.empty()) return true;  // they need no entry
   std::size_t in_all = 0;
   for (const auto& [known_as, each] : holders) in_all += each.fenced.size();
   return holders_of(vdi).fenced.size() < max_fenced && in_all < max_fenced_in_all;
+}
+
+// The holder stays, and owners reject the writes that were forwarded before this index.
+void raise_lock_index(std::uint64_t index, DiskLock& lock) {
+  if (SD_BUG(reconnect_without_barrier)) return;
+  lock.first_index = lock.since();
+  lock.index = index;
 }
 
 void set_lock(State& state, Vdi& vdi, const DiskLock& lock) {
@@ -75,6 +77,7 @@ void give_to_holder(State& state, std::uint64_t index, Vdi& vdi, const std::stri
   Holders& holders = state.holders[vdi.known_as];
   holders.current = holder;
   holders.connections.clear();
+  holders.registered.clear();
   set_lock(state, vdi, {0, 0, 1, index});
 }
 
@@ -82,6 +85,7 @@ void release_lock(State& state, std::uint64_t index, Vdi& vdi) {
   if (const auto at = state.holders.find(vdi.known_as); at != state.holders.end()) {
     at->second.current.clear();
     at->second.connections.clear();
+    at->second.registered.clear();
     if (at->second.fenced.empty()) state.holders.erase(at);
   }
   set_lock(state, vdi, {0, 0, 0, index});
@@ -142,9 +146,9 @@ Result perform(State& state, std::uint64_t index, const AttachHolder& attach) {
   if (!found) return {found.error()};
   Vdi& vdi = **found;
   const Holders& before = state.holders_of(vdi);
-  if (!valid_holder_name(attach.holder)) return {Status::invalid};
+  if (!may_attach_as(attach.holder)) return {Status::invalid};
   if (before.is_fenced(attach.holder)) return {Status::forbidden};
-  if (vdi.lock.held() && before.current != attach.holder) return {Status::locked};
+  if (vdi.lock.held() && !before.has_lock(attach.holder)) return {Status::locked};
   if (before.has(attach.connection)) return {};
   if (vdi.lock.index != attach.seen || !state.is_up(attach.connection.node, attach.connection.incarnation))
     return {Status::stale};
@@ -153,7 +157,9 @@ Result perform(State& state, std::uint64_t index, const AttachHolder& attach) {
     raise_lock_index(index, vdi.lock);
   else
     give_to_holder(state, index, vdi, attach.holder);
-  state.holders[vdi.known_as].connections.push_back(attach.connection);
+  Holders& holders = state.holders[vdi.known_as];
+  const Registration* registration = holders.registration(attach.holder);
+  holders.connections.emplace_back(attach.connection).registration = registration ? registration->id : 0;
   return {};
 }
 
@@ -165,7 +171,7 @@ Result perform(State& state, std::uint64_t index, const DetachHolder& detach) {
   auto& connections = state.holders.at(vdi.known_as).connections;
   std::erase(connections, detach.connection);
   const bool took_it = vdi.lock.index == vdi.lock.since();
-  if (connections.empty() && !is_held_by_attachment(state, vdi) &&
+  if (connections.empty() && state.holders_of(vdi).registered.empty() && !is_held_by_attachment(state, vdi) &&
       (detach.how == DetachHolder::How::orderly || (detach.how == DetachHolder::How::unused && took_it)))
     release_lock(state, index, vdi);
   else
@@ -201,7 +207,5 @@ Result perform(State& state, std::uint64_t, const ReadmitHolder& readmit) {
   if (at->second.current.empty() && at->second.fenced.empty()) state.holders.erase(at);
   return {};
 }
-
-// --- Destructive commands
 
 }  // namespace sd::cluster

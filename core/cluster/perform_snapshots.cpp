@@ -129,6 +129,7 @@ Vdi& roll_back(State& state, std::uint64_t index, Vdi& vdi, const Vdi& snapshot)
   }
   child.created_s = vdi.created_s;
   child.is_protected = vdi.is_protected;
+  child.token = vdi.token;
   child.read_only = vdi.read_only;
   state.lookup.change(child, [&] { child.charged = vdi.charged; });
   state.barriers.erase(vdi.known_as);

@@ -199,6 +199,7 @@ struct Vdi {
   // Erasure-coded, and made below coded_blocks_level: what its objects hold in missing pieces does not count.
   bool whole_pieces = false;
   std::uint64_t frozen_from = 0;  // `known_as` before it was frozen; from shards_level on
+  std::uint64_t token = 0;        // see VdiProperties
   bool takes_writes() const { return frozen == 0 && !read_only; }
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
@@ -235,6 +236,7 @@ struct Vdi {
     f.at(46)(v.most_moved);
     f.at(47)(v.whole_pieces);
     f.at(48)(v.frozen_from);
+    f.at(49)(v.token);
   }
 };
 

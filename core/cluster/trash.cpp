@@ -65,6 +65,7 @@ TrashItem& copy_to_trash(State& state, std::uint64_t index, const std::string& n
   const Vdi& original = entry_named(state, name);
   copy.read_only = true;
   copy.created_s = original.created_s;
+  copy.token = original.token;
   copy.charged = original.charged;
   if (state.io_limits.contains(original.known_as)) state.io_limits[copy.known_as] = io_limits_of(state, original);
   std::map<AttributeName, AttributeValue> attributes;
@@ -74,13 +75,26 @@ TrashItem& copy_to_trash(State& state, std::uint64_t index, const std::string& n
   return state.trash.items[item.id] = item;
 }
 
+// Those of schedules always go, because nothing else would delete them.
+static std::vector<Vid> snapshots_going_with(const State& state, const std::string& name, const TrashVdi& trash) {
+  std::vector<Vid> going = snapshots_of(state, name);
+  if (!trash.leave_snapshots || going.empty()) return going;
+  std::set<std::uint64_t> cuts;
+  for (const auto& [key, schedule] : state.schedules)
+    if (schedule.policy.vdi == name || schedule.policy.vdi.empty())
+      for (const ScheduleRun& run : schedule.runs) cuts.insert(run.id);
+  std::erase_if(going,
+                [&](Vid vid) { return state.find(vid)->is_protected || !cuts.contains(state.find(vid)->frozen); });
+  return going;
+}
+
 static Objection removal_objection(const State& state, const TrashVdi& trash) {
   if (Objection no = level_objection(state)) return no;
   const Vdi* vdi = find_target(state, trash.vdi);
   if (vdi && vdi->is_snapshot()) return {Status::invalid, "a snapshot goes to the trash only with its VDI"};
   if (!vdi || !vdi->is_disk()) return no_such_vdi(trash.vdi.name);
   if (Objection no = change_objection(state, *vdi, Change::remove)) return no;
-  for (const Vid vid : snapshots_of(state, vdi->name))
+  for (const Vid vid : snapshots_going_with(state, vdi->name, trash))
     if (Objection no = change_objection(state, *state.find(vid), Change::remove)) return no;
   if (Objection no = lock_objection(*vdi); no && !trash.force) return no;
   if (trash.keep_s == 0) return {};
@@ -97,22 +111,24 @@ Objection objection(const State& state, const TrashVdi& trash) {
 
 // Leaves the VDI itself to be discarded. Returns the name in the trash.
 static std::string keep_with_snapshots(State& state, std::uint64_t index, const std::string& name,
-                                       std::uint32_t keep_s) {
-  TrashItem& item = copy_to_trash(state, index, name, keep_s);
+                                       const TrashVdi& trash) {
+  TrashItem& item = copy_to_trash(state, index, name, trash.keep_s);
   item.deleted = true;
-  for (const Vid vid : snapshots_of(state, name)) rename_entry(state, state.vdis.at(vid), item.vdi_name());
+  for (const Vid vid : snapshots_going_with(state, name, trash))
+    rename_entry(state, state.vdis.at(vid), item.vdi_name());
   return item.vdi_name();
 }
 
 Result perform(State& state, std::uint64_t index, const TrashVdi& trash) {
   if (const Objection no = objection(state, trash)) return {no.status};
   const std::string name = find_target(state, trash.vdi)->name;
-  rename_references(state, name, keep_with_snapshots(state, index, name, trash.keep_s));
+  rename_references(state, name, keep_with_snapshots(state, index, name, trash));
   discard(state, index, entry_named(state, name));
   return {};
 }
 
 Objection objection(const State& state, const ReplaceVdi& replace) {
+  if (replace.old.leave_snapshots) return {Status::invalid, "a replaced VDI cannot leave its snapshots"};
   if (Objection no = removal_objection(state, replace.old)) return no;
   const Vdi* replacement = find_target(state, replace.replacement);
   if (!replacement || !replacement->is_disk()) return no_such_vdi(replace.replacement.name);
@@ -125,7 +141,7 @@ Result perform(State& state, std::uint64_t index, const ReplaceVdi& replace) {
   if (const Objection no = objection(state, replace)) return {no.status};
   const std::string name = find_target(state, replace.old.vdi)->name;
   Vdi& replacement = *entry_of(state, replace.replacement);
-  if (replace.old.keep_s != 0) keep_with_snapshots(state, index, name, replace.old.keep_s);
+  if (replace.old.keep_s != 0) keep_with_snapshots(state, index, name, replace.old);
   rename_references(state, name, replacement.name);
   discard_with_snapshots(state, index, name);
   rename_vdi(state, replacement, name);
@@ -134,11 +150,20 @@ Result perform(State& state, std::uint64_t index, const ReplaceVdi& replace) {
 
 // --- Out of it
 
+// Other than those that the item left behind.
+static bool has_foreign_snapshots(const State& state, const TrashItem& item, const std::string& name) {
+  std::set<Vid> own;
+  if (state.level >= keeping_level && item.deleted && item.name == name)
+    for (const Vdi* each = state.find(item.vdi_name()); each; each = state.find(each->parent))
+      if (!state.find(item.vdi_name() + "@" + each->tag)) own.insert(each->vid);
+  return std::ranges::any_of(snapshots_of(state, name), [&](Vid vid) { return !own.contains(vid); });
+}
+
 Objection objection(const State& state, const RestoreFromTrash& restore) {
   if (Objection no = item_objection(state, restore.id)) return no;
   Objection no = new_name_objection(state, restore.name.text);
   // They would pass for the restored VDI's own.
-  if (!no && !snapshots_of(state, restore.name.text).empty())
+  if (!no && has_foreign_snapshots(state, state.trash.items.at(restore.id), restore.name.text))
     no = {Status::exists, "snapshots of another VDI named " + in_quotes(restore.name.text) + " exist"};
   if (no.status == Status::exists) no.text += "; choose another name with --as";
   const Vdi& vdi = *state.find(state.trash.items.at(restore.id).vdi_name());

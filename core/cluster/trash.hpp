@@ -54,7 +54,9 @@ struct TrashVdi {
   DiskId vdi;
   bool force = false;  // also if it is locked
   std::uint32_t keep_s = 0;
+  bool leave_snapshots = false;  // they keep their names, as without the trash; not in ReplaceVdi
   static void fields(auto& c, auto& f) { f(c.vdi, c.force, c.keep_s); }
+  static void tagged_fields(auto& c, auto& f) { f.at(4)(c.leave_snapshots); }
 };
 
 // Deletes a VDI with its snapshots, permanently if `old.keep_s` is 0. The replacement takes its name, groups and

@@ -31,6 +31,19 @@ TEST_F(TrashCan, ARestoreBringsBackAllThatBelongedToTheVdi) {
   EXPECT_EQ(state.schedules.at("auto").missed, 0u);
 }
 
+TEST_F(TrashCan, LeftSnapshotsStayUsableAndAllowARestore) {
+  run(SetVdi{id("a"), {.token = 7}});
+  run(SnapshotVdi{id("a"), "s"});
+  run(SetSchedule{{"auto"}, {"a", "", {1}}, 60});
+  pass(60);
+  expect_refused(ReplaceVdi{{id("a"), false, hour_s, true}, id("b")}, Status::invalid);
+  ASSERT_EQ(run(TrashVdi{id("a"), false, hour_s, true}), Status::ok);
+  EXPECT_EQ(snapshots_of(state, "a"), std::vector{vdi("a@s").vid});
+  ASSERT_EQ(run(RestoreFromTrash{1, {"a"}}), Status::ok);
+  EXPECT_EQ(snapshots_of(state, "a").size(), 2u);
+  EXPECT_EQ(vdi("a").token, 7u);
+}
+
 TEST_F(TrashCan, RestoredSnapshotsAreNotPrunedAtOnce) {
   run(EditGroup{{}, {"g", {{"a"}, {"b"}}}});
   run(SetSchedule{{"auto"}, {"", "g", {2}}, 60});

@@ -24,6 +24,7 @@ Result perform(State& state, std::uint64_t index, const SetVdi& set) {
   const VdiProperties& to = set.to;
   Vdi& vdi = *entry_of(state, set.vdi);
   if (to.is_protected) vdi.is_protected = *to.is_protected;
+  if (to.token) vdi.token = *to.token;
   if (to.charge) state.lookup.change(vdi, [&] { vdi.charged = to.charge->bytes; });
   if (to.pin) state.pins[vdi.known_as] = {*to.pin, index};
   if (to.pin == NodeId{0}) state.pins.erase(vdi.known_as);

@@ -19,7 +19,10 @@ struct VdiProperties {
   std::optional<NodeId> pin = {};       // the node that is to own it; 0 removes the pin
   std::optional<IoLimits> limits = {};  // replaces all limits; not of a snapshot
   std::optional<Charge> charge = {};    // not of a snapshot
+  // By this the VDI's creator tells a retry from another request for the same name. Clones do not inherit it.
+  std::optional<std::uint64_t> token = {};
   static void fields(auto& p, auto&& f) { f(p.is_protected, p.pin, p.limits, p.charge); }
+  static void tagged_fields(auto& p, auto& f) { f.at(5)(p.token); }
 };
 
 // Sets all of the properties, or none.

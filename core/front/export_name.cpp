@@ -13,7 +13,7 @@ std::expected<ExportName, std::string_view> parse_export_name(std::string_view t
   if (!option.starts_with(with_holder))
     return std::unexpected("unknown option in the export name; use NAME, NAME?exclusive or NAME?exclusive=HOLDER");
   const std::string_view holder = option.substr(with_holder.size());
-  if (!cluster::valid_holder_name(holder)) return std::unexpected(cluster::holder_name_rule);
+  if (!cluster::may_attach_as(holder)) return std::unexpected(cluster::holder_name_rule);
   return ExportName{vdi, true, holder};
 }
 

@@ -35,10 +35,20 @@ Locks::Verdict Locks::acquire_named(Time now, StreamId stream, const cluster::Vd
   const cluster::Holders& holders = state.holders_of(vdi);
   if (state.level < holders_level)
     return refuse_lock("named holders need format level 4: upgrade all nodes, then run `dog upgrade finalize`");
+  const cluster::Registration* registration = holders.registration(holder);
+  if (!registration && cluster::needs_registration(holder))
+    return refuse_lock("holder '" + std::string(holder) + "' is not registered; see `dog vdi lock show`");
   if (holders.is_fenced(holder))
     return refuse_lock("holder '" + std::string(holder) + "' is fenced: its lock was broken; see `dog vdi lock show`");
-  if (vdi.lock.held() && holders.current != holder) return held_by_another(state, vdi);
-  if (holders.has(connection(stream))) return grant(stream, vdi, true);
+  if (vdi.lock.held() && !holders.has_lock(holder)) return held_by_another(state, vdi);
+  if (const auto listed = std::ranges::find(holders.connections, connection(stream));
+      listed != holders.connections.end()) {
+    if (listed->registration != (registration ? registration->id : 0))
+      return refuse_lock("this connection has asked as another holder; connect again");
+    Verdict granted = grant(stream, vdi, true);
+    if (registration) granted.lock = registration->id;
+    return granted;
+  }
   if (holders.connections.size() >= cluster::max_holder_connections)
     return refuse_lock("the holder has too many connections to this VDI");
   return ask(now, stream, vdi, true,

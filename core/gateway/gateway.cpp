@@ -127,7 +127,13 @@ Status Gateway::judge_lock(Pending& p, const cluster::Vdi& vdi) const {
   const bool writes = p.request.is_change(), exclusive = p.request.lock != 0;
   if (p.from != 0 && p.lock_index > lock.index) return Status::stale;  // this node has yet to hear of it
   if (SD_BUG(take_fenced_writes) && p.from != 0) return Status::ok;
-  if (exclusive ? p.request.lock < lock.since() || !lock.held() : writes && lock.held()) return Status::locked;
+  const auto has_lock = [&] {
+    // A registered holder is checked by its own node. The request names no registration beyond that.
+    const cluster::Holders& holders = state_.holders_of(vdi);
+    if (p.from != 0 || holders.registered.empty()) return lock.held() && p.request.lock >= lock.since();
+    return holders.registration(p.request.lock) || SD_BUG(unregistered_holder_writes);
+  };
+  if (exclusive ? !has_lock() : writes && lock.held()) return Status::locked;
   // It may be late: its client may be gone since, and others have had the disk.
   if (p.from != 0 && writes && p.lock_index < lock.index) return Status::stale;
   p.lock_index = lock.index;

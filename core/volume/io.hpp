@@ -64,7 +64,8 @@ struct IoRequest {
   std::uint64_t length = 0;      // bytes; of a map, check, owners, blocks, layers, adopt or pages: objects
   std::uint16_t row_strips = 0;  // of a put_row: a bit for each data strip to write
   bool keep_allocated = false;   // of a zero: write zeros instead of giving space back
-  // Of a client that has attached the disk exclusively: cluster::DiskLock::since of its lock; 0: of any other.
+  // Of a client that has attached the disk exclusively: cluster::DiskLock::since of its lock, or the ID of its
+  // registration; 0: of any other.
   std::uint64_t lock = 0;
   Origin origin;  // of a write, zero or recall
   // What had been applied of the log when an owner was first asked for this write; 0: it is for the first time.

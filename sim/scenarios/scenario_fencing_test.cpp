@@ -166,7 +166,62 @@ TEST(LockedVdi, IsDestroyedOnlyByForce) {
   EXPECT_TRUE(c.s.state(c.owner).holders.empty());
 }
 
+// Two holders share the VDI, and one is unregistered. `delayed`: its write is on its way to the owner by then.
+std::string write_of_an_unregistered_holder(bool delayed) {
+  Cluster c(true);
+  for (const char* holder : {"m~a", "m~b"}) EXPECT_EQ(c.s.order(client::VdiRegisterHolder{"vol0", holder, "g"}), "");
+  EXPECT_TRUE(c.attach(c.old_node, "?exclusive=m~a") && c.attach(c.new_node, "?exclusive=m~b"));
+  EXPECT_EQ(c.s.write(c.old_node, 0, 8), Answer::ok);
+  if (delayed) {
+    c.s.one_way({c.old_node}, {c.owner});
+    c.s.ask(OpClass::write, c.old_node, 0, 8);
+    c.s.run(milliseconds(5));
+  }
+  EXPECT_EQ(c.s.order(client::VdiUnregisterHolder{"vol0", "m~a"}, c.new_node), "");
+  c.guest(c.old_node).lose_disk();
+  EXPECT_EQ(c.s.write(c.new_node, 0, 8), Answer::ok);
+  c.s.heal_network();
+  if (!delayed) {
+    EXPECT_EQ(c.s.order(client::VdiRegisterHolder{"vol0", "m~a", "g"}), "") << "this revives no old connection";
+    if (c.s.write(c.old_node, 0, 8) == Answer::ok) return "the write succeeds";
+  }
+  return c.keep_reading(c.new_node, seconds(3));
+}
+
+TEST(RegisteredHolder, IsFencedWhileTheRestOfItsGroupGoesOn) {
+  for (const bool delayed : {false, true}) EXPECT_EQ(write_of_an_unregistered_holder(delayed), "");
+}
+
+TEST(RegisteredHolder, KeepsItsLockThroughSnapshotResizeConversionAndRestart) {
+  Cluster c;
+  EXPECT_FALSE(c.attach(c.new_node, "?exclusive=m~b", seconds(2))) << "the lock is free, but it is not registered";
+  ASSERT_EQ(c.s.order(client::VdiRegisterHolder{"vol0", "m~a"}), "");
+  ASSERT_TRUE(c.attach(c.old_node, "?exclusive=m~a"));
+  ASSERT_EQ(c.s.order(client::VdiSnapshot{"vol0", "s"}), "");
+  ASSERT_EQ(c.s.grow_disk(0, 9), "");
+  ASSERT_EQ(c.s.order(client::VdiAlterCopy{"vol0", 0, Redundancy{2, 1}.policy()}, c.owner), "");
+  ASSERT_TRUE(c.s.until([&] { return c.vdi().successor == 0; }));
+  EXPECT_EQ(c.s.write(c.old_node, 0, 8), Answer::ok);
+  EXPECT_EQ(c.s.flush(c.old_node), Answer::ok);
+  c.s.power_off_all();
+  c.s.start({0, 1, 2});
+  EXPECT_TRUE(c.s.read_all(c.old_node));
+  EXPECT_TRUE(c.s.order(client::VdiRegisterHolder{"vol0", "m~b"}).contains("held by 'm~a'"));
+
+  c.s.kill({c.old_node});
+  ASSERT_TRUE(c.s.until([&] { return c.holders().connections.empty(); }));
+  ASSERT_EQ(c.s.order(client::VdiUnregisterHolder{"vol0", "m~a"}, c.owner), "");
+  ASSERT_EQ(c.s.order(client::VdiRegisterHolder{"vol0", "m~b"}, c.owner), "");
+  EXPECT_TRUE(c.s.read_all(c.new_node));
+  EXPECT_EQ(c.s.trouble(), "");
+}
+
 #ifdef SD_SIM_BUGS
+TEST(PlantedBugs, WritesOfUnregisteredHoldersLand) {
+  EXPECT_NE(with_bug(SimBug::unregistered_holder_writes, [] { return write_of_an_unregistered_holder(false); }), "");
+  EXPECT_NE(with_bug(SimBug::unregister_without_barrier, [] { return write_of_an_unregistered_holder(true); }), "");
+}
+
 TEST(PlantedBugs, WritesOfDeadClientsLand) {
   EXPECT_NE(with_bug(SimBug::write_after_hang_up, [] { return write_behind_a_stall(milliseconds(400), true); }), "");
   EXPECT_NE(with_bug(SimBug::keep_clients_when_removed, [] { return write_behind_a_stall(seconds(4), false); }), "");

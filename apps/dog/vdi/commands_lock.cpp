@@ -58,6 +58,8 @@ json lock_json(const Lock& lock) {
   for (const auto& each : holders.connections) out["connections"].push_back({{"node", each.node}, {"client", each.id}});
   out["reserved"] = holders.reserved;
   out["fenced"] = holders.fenced;
+  out["registered"] = json::array();
+  for (const auto& each : holders.registered) out["registered"].push_back(each.holder);
   return out;
 }
 
@@ -90,6 +92,7 @@ void show_lock(const Options& options, Client& client, const std::string& name) 
   const Lock lock = lock_of(client, name);
   if (options.json) return fmt::print("{}\n", lock_json(lock).dump(2));
   fmt::print("Held by:    {}\n", client::printable(holder_text(client, lock)));
+  for (const auto& each : lock.holders.registered) fmt::print("Registered: {}\n", client::printable(each.holder));
   if (!lock.holders.holder.empty() && lock.holders.connections.empty()) fmt::print("Connection: none\n");
   for (const auto& each : lock.holders.connections)
     fmt::print("Connection: client {} of {}\n", each.id, client.names().text(each.node));
@@ -113,6 +116,15 @@ void readmit_holder(const Options& options, Client& client, const std::string& n
   expect_holder(holder);
   client.call(client::VdiReadmitHolder{name, holder});
   print_lock(options, client, name, fmt::format("Holder '{}' may attach VDI '{}' again.", holder, name));
+}
+
+// A misspelled name must not look like a fenced holder.
+void unregister_holder(const Options& options, Client& client, const std::string& name, const std::string& holder) {
+  if (std::ranges::count(lock_of(client, name).holders.registered, holder, &client::RegistrationEntry::holder) == 0)
+    throw CommandError(exit_code::missing,
+                       fmt::format("VDI '{}' has no registered holder '{}'; see `dog vdi lock show`", name, holder));
+  client.call(client::VdiUnregisterHolder{name, holder});
+  print_lock(options, client, name, fmt::format("Holder '{}' is fenced from VDI '{}'.", holder, name));
 }
 
 void take(const Options& options, Client& client, const std::string& name) {
@@ -197,6 +209,19 @@ void add_lock_commands(CLI::App& app, const Options& options, Client& client) {
   sub->add_option("holder", *holder, "The fenced holder")->required();
   sub->footer(examples({{"dog vdi lock readmit vm1 vm7-a", "only after the process that used this name has ended"}}));
   sub->callback([&options, &client, name, holder] { readmit_holder(options, client, *name, *holder); });
+  auto group = std::make_shared<std::string>();
+  sub = named("register", "Reserve a VDI for a holder, which can attach only while it is registered");
+  sub->add_option("holder", *holder, "The holder, as MANAGER~HOST")->required();
+  sub->add_option("--group", *group, "Share the lock with the other holders of this group");
+  sub->footer(examples({{"dog vdi lock register vm1 ha~host1", "exit code 9 if somebody else has the lock"}}));
+  sub->callback([&options, &client, name, holder, group] {
+    client.call(client::VdiRegisterHolder{*name, *holder, *group});
+    print_lock(options, client, *name, fmt::format("Holder '{}' may attach VDI '{}'.", *holder, *name));
+  });
+  sub = named("unregister", "Fence one registered holder");
+  sub->add_option("holder", *holder, "The registered holder")->required();
+  sub->footer(examples({{"dog vdi lock unregister vm1 ha~host1", "the other holders of its group continue"}}));
+  sub->callback([&options, &client, name, holder] { unregister_holder(options, client, *name, *holder); });
 }
 
 }  // namespace sd::dog

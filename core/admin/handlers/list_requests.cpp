@@ -22,7 +22,8 @@ static VdiDetailsEntry details_of(const cluster::State& state, const cluster::Vd
           next == vdi.pool ? "" : state.pools.at(next).name,
           shared ? shared->name : "",
           vdi.charged,
-          io_limits_of(state, vdi)};
+          io_limits_of(state, vdi),
+          vdi.token};
 }
 
 void ListRequests::add_status(VdiPage& page, bool by_name) {
@@ -82,6 +83,7 @@ void ListRequests::on(VdiList& request) {
         page.next_vid = at->first;
         break;
       }
+      if (!request.tag.empty() && at->second.tag != request.tag) continue;
       if (at->second.predecessor == 0 && !at->second.hidden) add(at->second);
     }
   }

@@ -12,7 +12,8 @@ HolderEntry holder_entry(const Backend& backend, const cluster::Vdi& vdi) {
   const cluster::Holders& holders = backend.state().holders_of(vdi);
   HolderEntry entry{vdi.name, holders.current, vdi.lock.reserved, {}, {}};
   for (const cluster::HolderConnection& each : holders.connections)
-    entry.connections.push_back({backend.name_of(each.node), each.stream});
+    entry.connections.push_back({backend.name_of(each.node), each.stream, each.registration});
+  for (const auto& [holder, group, id] : holders.registered) entry.registered.push_back({holder, group, id});
   for (const cluster::HolderName& each : holders.fenced) entry.fenced.push_back(each.text);
   return entry;
 }
@@ -61,6 +62,21 @@ void LockRequests::on(VdiReadmitHolder& request) {
   call_.propose(cluster::ReadmitHolder{vdi->vid, vdi->known_as, request.holder}, std::move(waiting));
 }
 
+void LockRequests::on(VdiRegisterHolder& request) {
+  if (const cluster::Vdi* vdi = call_.changeable(request.name))
+    call_.propose_checked(cluster::RegisterHolder{call_.target(*vdi), {request.holder, request.group}},
+                          "register holder " + quoted(request.holder) + " of VDI " + quoted(request.name));
+}
+
+void LockRequests::on(VdiUnregisterHolder& request) {
+  const cluster::Vdi* vdi = call_.changeable(request.name);
+  if (!vdi) return;
+  const cluster::Registration* registration = call_.backend.state().holders_of(*vdi).registration(request.holder);
+  if (!registration) return call_.done(Success{});
+  call_.propose_checked(cluster::UnregisterHolder{call_.target(*vdi), registration->id},
+                        "unregister holder " + quoted(request.holder) + " of VDI " + quoted(request.name));
+}
+
 void LockRequests::on(VdiHolders& request) {
   const cluster::State& state = call_.backend.state();
   HolderPage page;
@@ -76,7 +92,7 @@ void LockRequests::on(VdiHolders& request) {
         break;
       }
       const HolderEntry& entry = page.entries.emplace_back(holder_entry(call_.backend, *state.find(*at)));
-      rows += 1 + entry.connections.size() + entry.fenced.size();
+      rows += 1 + entry.connections.size() + entry.fenced.size() + entry.registered.size();
     }
   }
   call_.report(page);

@@ -13,6 +13,8 @@ class LockRequests {
   void on(VdiUnlock& request);
   void on(VdiTransferLock& request);
   void on(VdiReadmitHolder& request);
+  void on(VdiRegisterHolder& request);
+  void on(VdiUnregisterHolder& request);
   void on(VdiHolders& request);
 
  private:

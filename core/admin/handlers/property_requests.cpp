@@ -13,6 +13,7 @@ static std::string describe_changes(const VdiSet& request, const Backend& backen
   if (to.is_protected) add(*to.is_protected ? "protect" : "unprotect");
   if (to.limits) add("set the limits of");
   if (to.charge) add("set the quota charge of");
+  if (to.token) add("set the creation token of");
   if (to.pin) add(*to.pin != 0 ? "pin" : "unpin");
   if (text.empty()) add("change");
   return text + " VDI " + quoted(request.name) + (to.pin.value_or(0) != 0 ? " to " + backend.name_of(*to.pin) : "");

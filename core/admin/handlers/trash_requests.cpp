@@ -17,7 +17,8 @@ void TrashRequests::on(const VdiDelete& request) {
   if (!vdi) return;
   const cluster::State& state = call_.backend.state();
   const cluster::TrashVdi trash{call_.target(*vdi), request.force,
-                                trash_time_s(state, *vdi, request.keep_s.value_or(usual_keep_s))};
+                                trash_time_s(state, *vdi, request.keep_s.value_or(usual_keep_s)),
+                                request.leave_snapshots};
   if (call_.refuses(trash.keep_s != 0 ? objection(state, trash)
                                       : cluster::change_objection(state, *vdi, cluster::Change::remove)))
     return;
