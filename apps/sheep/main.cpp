@@ -1,6 +1,7 @@
 // sheep: the storage daemon. Reads the command line, opens the data directory, runs one loop.
 #include <fmt/format.h>
 #include <sched.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -347,12 +348,17 @@ int main(int argc, char** argv) {
       "sheep");
   Arguments a;
   define(app, a);
+  bool io_flusher = false;
+  app.flag("--io-flusher", io_flusher,
+           "For a host that maps VDIs: allocate memory without waiting for their dirty pages; needs CAP_SYS_RESOURCE");
   if (const auto code = sd::daemon::parse(app, argc, argv, a, [&] { split_directory(a), check(app, a); })) return *code;
   a.has_seed = app.given("--random-seed");
   sd::runtime::ignore_harmless_signals();
   make_whole(a.directory);
   std::ranges::for_each(a.disks, make_whole);
   auto options = loop_options(a);
+  if (options && io_flusher && ::prctl(PR_SET_IO_FLUSHER, 1L, 0L, 0L, 0L) != 0)  // threads inherit it
+    options = std::unexpected("--io-flusher needs the capability CAP_SYS_RESOURCE");
   sd::daemon::Services services(a.services, a);  // ends after the node
   if (options)
     if (auto added = services.add_to(*options); !added) options = std::unexpected(std::move(added.error()));

@@ -11,7 +11,7 @@ inline constexpr int ok = 0, failed = 1, system = 2, exists = 3, full = 4, missi
                      not_now = 8, in_use = 9, usage = 64;
 }
 
-// Ends a command. Thrown and caught in the backup libraries and apps/dog only.
+// Ends a command. Thrown and caught in the backup libraries, runtime/map and apps/ only.
 struct CommandError : std::runtime_error {
   CommandError(int exit, const std::string& message) : std::runtime_error(message), code(exit) {}
   int code;

@@ -5,6 +5,8 @@
 #include <linux/nbd-netlink.h>
 #include <netlink/genl/ctrl.h>
 #include <netlink/genl/genl.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
 #include <sys/wait.h>
 
 #include <memory>
@@ -125,9 +127,24 @@ void KernelDevice::create(Mapping& mapping, const nbd::ServedExport& served, int
   std::ofstream(device.sysfs() / "uevent") << "change";
 }
 
+void KernelDevice::remove_orphans(Mapping mapping) {
+  for (const fs::path& entry : entries_of("/sys/block")) {
+    const std::string name = entry.filename();
+    if (!name.starts_with("nbd")) continue;
+    mapping.index = static_cast<std::uint32_t>(std::stoul(name.substr(3)));
+    if (KernelDevice device(mapping); device.exists() && device.claim()) device.disconnect();
+  }
+}
+
 fs::path KernelDevice::sysfs() const { return fmt::format("/sys/block/nbd{}", mapping_.index); }
 
 bool KernelDevice::exists() const { return first_line(sysfs() / "backend") == mapping_.label(); }
+
+void KernelDevice::set_read_only(bool read_only) const {
+  const int value = read_only;
+  const UniqueFd fd(::open(mapping_.device().c_str(), O_RDONLY | O_CLOEXEC));
+  if (!fd || ::ioctl(fd.get(), BLKROSET, &value) != 0) throw_errno("cannot set the mode of " + mapping_.device());
+}
 
 bool KernelDevice::idle() const {
   return first_line(sysfs() / "inflight").find_first_not_of(" 0") == std::string::npos;

@@ -20,12 +20,17 @@ class KernelDevice final : public Device {
  public:
   // Sets up a free device and its link, and sets the mapping's index and size.
   static void create(Mapping& mapping, const nbd::ServedExport& served, int socket);
+  // Disconnects unused devices with the mapping's label. A process that is killed before it has stored the mapping
+  // leaves one.
+  static void remove_orphans(Mapping mapping);
   explicit KernelDevice(const Mapping& mapping) : mapping_(mapping) {}
 
   // For a supervisor that lacks the kernel's socket and so cannot break it: the kernel must time it out itself.
   void inherit();
   // Opens the device exclusively, which keeps it from being mounted. The error says what uses it.
   std::expected<UniqueFd, std::string> claim() const;
+  bool is_read_only() const { return first_line(sysfs() / "ro") == "1"; }
+  void set_read_only(bool read_only) const;  // as `blockdev --setro`; a read-only mapping stays so
 
   bool exists() const override;
   bool idle() const override;

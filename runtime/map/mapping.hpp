@@ -26,7 +26,7 @@ struct Mapping {
   std::string endpoint{};                  // `socket` or a node's address; empty while reconnecting
   std::vector<std::string> connections{};  // of the holder, on which this host may have sent writes
   bool failed = false;                     // for good
-  std::string problem{};                   // why it is reconnecting or has failed
+  std::string problem{};                   // why it is reconnecting, has failed, or finds no node that serves
 
   std::string device() const;
   // "sheepdog/NAME", escaped as udev does: the link below /dev, and the kernel's backend identifier.

@@ -37,6 +37,12 @@ struct flock lock_range(const Mapping& mapping, Registry::Role role) {
 
 }  // namespace
 
+std::string to_record(const Mapping& mapping) {
+  return nlohmann::json(mapping).dump(2, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+Mapping from_record(std::string_view record) { return nlohmann::json::parse(record).get<Mapping>(); }
+
 std::filesystem::path Registry::path_of(const Mapping& mapping) const {
   return directory_ / fmt::format("{:016x}-{}.json", mapping.cluster, mapping.identity);
 }
@@ -56,7 +62,7 @@ std::optional<Mapping> Registry::load(const Mapping& mapping) const { return rea
 void Registry::store(const Mapping& mapping) const {
   const auto draft = path_of(mapping).replace_extension(".new");
   std::ofstream file(draft);
-  file << nlohmann::json(mapping).dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << std::flush;
+  file << to_record(mapping) << std::flush;
   if (!file) throw_errno("cannot write " + draft.string());
   std::filesystem::rename(draft, path_of(mapping));
 }

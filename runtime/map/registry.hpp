@@ -12,6 +12,9 @@
 
 namespace sd::map {
 
+std::string to_record(const Mapping& mapping);
+Mapping from_record(std::string_view record);
+
 // One in each process: closing a second one would release the locks of the first. Reading needs no privileges.
 class Registry {
  public:

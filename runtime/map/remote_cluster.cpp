@@ -11,6 +11,8 @@
 
 #include "core/api/protocol.hpp"
 #include "core/base/codec.hpp"
+#include "core/cluster/registrations.hpp"
+#include "runtime/map/tls_relay.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/secure/keys.hpp"
 
@@ -76,7 +78,14 @@ Outcome<View> read_view(runtime::ClusterClient& node, const Mapping& mapping) {
   if (!holders) return std::unexpected(holders.error().message);
   for (const auto& entry : holders->entries) {
     view.holder = entry.holder;
-    for (const auto& each : entry.connections) view.connections.push_back(fmt::format("{}/{}", each.node, each.id));
+    std::uint64_t registration = 0;
+    if (cluster::needs_registration(mapping.holder)) {
+      const auto own = std::ranges::find(entry.registered, mapping.holder, &client::RegistrationEntry::holder);
+      view.lock = registration = own == entry.registered.end() ? 0 : own->id;
+      if (registration != 0) view.holder = mapping.holder;
+    }
+    for (const auto& each : entry.connections)
+      if (each.registration == registration) view.connections.push_back(fmt::format("{}/{}", each.node, each.id));
   }
   return view;
 }
@@ -153,9 +162,27 @@ Outcome<nbd::ServedExport> negotiate(int fd, const std::string& export_name) {
     client.on_received(static_cast<std::size_t>(received), effects);
   }
   if (!effects.failed) return *effects.ready;
-  if (effects.failed->contains("TLS is required"))
-    return std::unexpected("it requires TLS, which the kernel's NBD client lacks: use --socket with a local node");
   return std::unexpected(*effects.failed);
+}
+
+// Asked with a key, so that nobody on the network can make a secure cluster look like a plain one.
+Outcome<bool> is_secure(const std::string& node, const Mapping& mapping) {
+  auto asked = client_for(node, mapping);
+  if (!asked) return std::unexpected(asked.error());
+  const auto report = asked->report<client::SecurityReport>(client::SecurityStatus{});
+  if (!report) return std::unexpected(report.error().message);
+  return report->secure;
+}
+
+Outcome<UniqueFd> dial_with_tls(const std::string& endpoint, const Mapping& mapping) {
+  const auto keys = secure::Keys::load({mapping.cluster_key, mapping.certificates});
+  if (!keys) return std::unexpected(keys.error());
+  auto node = dial(endpoint, mapping);
+  if (!node) return node;
+  set_socket_option(node->get(), SOL_SOCKET, SO_RCVTIMEO, timeval{reply_timeout_s, 0});
+  auto local = start_tls_relay(std::move(*node), *keys, mapping);
+  if (local) set_socket_option(local->get(), SOL_SOCKET, SO_SNDTIMEO, timeval{send_timeout_s, 0});
+  return local;
 }
 
 }  // namespace
@@ -184,11 +211,21 @@ bool RemoteCluster::is_full(const std::string& node, const Mapping& mapping) {
 
 Outcome<nbd::ServedExport> RemoteCluster::connect(const std::string& endpoint, const Mapping& mapping) {
   drop();
-  auto dialed = dial(endpoint, mapping);
-  if (!dialed) return std::unexpected(dialed.error());
-  auto served = negotiate(dialed->get(), mapping.export_name());
-  if (served) socket_ = std::move(*dialed);
-  return served;
+  const auto attach = [&](Outcome<UniqueFd> dialed) -> Outcome<nbd::ServedExport> {
+    if (!dialed) return std::unexpected(dialed.error());
+    auto served = negotiate(dialed->get(), mapping.export_name());
+    if (served) socket_ = std::move(*dialed);
+    return served;
+  };
+  const bool may_use_tls = endpoint != mapping.socket && !(mapping.cluster_key.empty() && mapping.certificates.empty());
+  const Outcome<bool> secure = may_use_tls ? is_secure(endpoint, mapping) : false;
+  if (!secure) return std::unexpected(secure.error());
+  if (!*secure) {
+    auto served = attach(dial(endpoint, mapping));
+    if (served || !served.error().contains("TLS is required")) return served;
+    if (!may_use_tls) return std::unexpected("it requires TLS: pass a key, or use --socket with a local node");
+  }
+  return attach(dial_with_tls(endpoint, mapping));
 }
 
 void RemoteCluster::drop() {

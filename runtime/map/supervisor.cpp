@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/cluster/registrations.hpp"
+
 namespace sd::map {
 
 namespace {
@@ -87,7 +89,7 @@ std::expected<nbd::ServedExport, ConnectError> connect_mapping(Cluster& cluster,
 }
 
 std::expected<void, std::string> release_lock(Cluster& cluster, Mapping mapping) {
-  if (mapping.holder.empty()) return {};
+  if (mapping.holder.empty() || sd::cluster::needs_registration(mapping.holder)) return {};
   auto view = cluster.view(mapping);
   if (view && view->vdi.empty()) {  // a rollback passes the lock to a new VDI of the same name
     mapping.identity = 0;
@@ -118,9 +120,10 @@ void Supervisor::step(Time now) {
 
   const auto view = cluster_.view(mapping_);
   if (!view) {
-    if (mapping_.endpoint.empty()) mapping_.problem = view.error();
+    mapping_.problem = view.error();
     return;
   }
+  if (!mapping_.endpoint.empty()) mapping_.problem.clear();
   if (const auto problem = fatal_problem(mapping_, *view)) {
     if (++fatal_views_ == fatal_views_needed) fail(*problem);
     return;

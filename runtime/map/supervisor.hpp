@@ -23,7 +23,7 @@ namespace sd::map {
 struct View {
   std::string vdi{};  // its current name; empty: it is gone
   std::uint64_t size = 0;
-  std::uint64_t lock = 0;  // the log index since which it is locked; 0: it is not
+  std::uint64_t lock = 0;  // the log index since which it is locked, or the holder is registered; 0: it is not
   std::string holder{};
   std::vector<std::string> connections{};  // of `holder`
   std::vector<std::string> nodes{}, up{};  // client addresses, in order of preference

@@ -113,6 +113,16 @@ TEST_F(MapSupervisor, PrefersTheSocketAndFallsBackToNodes) {
   EXPECT_EQ(device.socket, 2);
 }
 
+TEST_F(MapSupervisor, ReportsAnOutageWhileItsConnectionStaysOpen) {
+  map();
+  for (const bool reachable : {false, true}) {
+    cluster.reachable = reachable;
+    run();
+    EXPECT_EQ(mapping.problem.empty(), reachable);
+    EXPECT_EQ(device.socket, 1);
+  }
+}
+
 TEST_F(MapSupervisor, DoesNotFreezeTheQueueWhileWritesWaitForSpace) {
   cluster.full = "b";
   device.busy = true;

@@ -108,6 +108,13 @@ std::string retry_after(Job job, const Shape& shape) {
   Cluster c(shape);
   c.lose_reply(OpClass::write, 8);
   c.overwrite(c.owner);
+  if (shape.shards > 1) {  // the owner reaches the gateway's shard 0 again, but not the shard with the write
+    c.s.machine(c.gateway).hold_messages(0, 1, c.s.now() + seconds(25));
+    c.s.machine(c.gateway).hold_messages(1, 0, c.s.now() + seconds(25));
+    c.s.reject({c.owner}, {c.gateway});
+    c.s.run(milliseconds(10));
+    c.s.heal_network();
+  }
   if (job == Job::conversion) {
     EXPECT_EQ(c.s.order(client::VdiAlterCopy{"vol0", 2, 0}, c.next), "");
   } else {

@@ -9,6 +9,8 @@
 
 namespace sd::dog {
 
+inline constexpr std::uint32_t default_burst_s = 10;
+
 // A whole number, not negative; 030 is 30. With a unit, also a duration such as 5m. The error is a message.
 std::expected<std::uint64_t, std::string> read_number(const std::string& text, options::Unit unit = {});
 // In seconds. A number other than 0 needs a unit, unless `bare_seconds`.

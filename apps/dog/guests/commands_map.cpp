@@ -1,24 +1,21 @@
 #include "apps/dog/guests/commands_map.hpp"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 
 #include <algorithm>
-#include <cstring>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "apps/dog/images/child_process.hpp"
+#include "apps/child_process/child_process.hpp"
 #include "core/api/internal_vdis.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/base/shell_command.hpp"
 #include "core/cluster/holders.hpp"
-#include "runtime/map/daemon.hpp"
 #include "runtime/map/kernel_device.hpp"
-#include "runtime/map/remote_cluster.hpp"
+#include "runtime/map/operations.hpp"
 #include "runtime/os/clock.hpp"
 
 namespace sd::dog {
@@ -32,13 +29,6 @@ struct MapArguments {
   std::string vdi() const { return tag.empty() ? name : name + "@" + tag; }
 };
 
-// Repeats `attempt` until its result is true or the time is over, and returns the last result.
-auto poll_for(int timeout_s, const auto& attempt) {
-  const Time deadline = runtime::steady_now() + seconds(static_cast<std::uint64_t>(timeout_s));
-  for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100)))
-    if (auto result = attempt(); result || runtime::steady_now() >= deadline) return result;
-}
-
 void expect_root() {
   if (::geteuid() != 0) throw CommandError(exit_code::system, "only root can map and unmap VDIs; use sudo");
   ::umask(022);
@@ -50,20 +40,6 @@ void expect_nbd_driver() {
   if (!map::nbd_driver_loaded())
     throw CommandError(exit_code::system, "the nbd kernel module is not loaded; run `modprobe nbd` as root");
 }
-
-void lock_mapping(const Options& options, map::Registry& registry, const map::Mapping& mapping) {
-  if (!poll_for(options.timeout_s, [&] { return registry.try_lock(mapping, map::Registry::Role::command); }))
-    throw CommandError(exit_code::not_now,
-                       fmt::format("another command is mapping or unmapping '{}'; retry later", mapping.name));
-}
-
-void expect_supervisor(const Options& options, map::Registry& registry, const map::Mapping& mapping, int socket = -1) {
-  if (!registry.supervisor_of(mapping)) map::start_supervisor(mapping, socket);
-  if (!poll_for(options.timeout_s, [&] { return registry.supervisor_of(mapping); }))
-    throw CommandError(exit_code::system, "the supervisor of the device did not start; see the system log");
-}
-
-bool has_failed(const map::Mapping& mapping) { return mapping.failed || !map::KernelDevice(mapping).exists(); }
 
 json mapping_json(map::Registry& registry, const map::Mapping& mapping) {
   const auto or_null = [](const std::string& text) { return text.empty() ? json() : json(text); };
@@ -97,7 +73,7 @@ map::Mapping wanted_mapping(const Options& options, Client& client, const MapArg
                        .socket = full(arguments.socket),
                        .cluster_key = full(options.cluster_key),
                        .certificates = full(options.certificates)};
-  if (!mapping.holder.empty() && !cluster::valid_holder_name(mapping.holder))
+  if (!mapping.holder.empty() && !cluster::may_attach_as(mapping.holder))
     throw CommandError(exit_code::usage, std::string(cluster::holder_name_rule));
   if (mapping.socket.size() >= sizeof(sockaddr_un::sun_path))
     throw CommandError(exit_code::usage, "the socket path is too long: at most 107 bytes are allowed");
@@ -125,6 +101,7 @@ map::Mapping wanted_mapping(const Options& options, Client& client, const MapArg
 void expect_attachable(Client& client, const map::Mapping& mapping) {
   const auto vdi = find_vdi(client, mapping.vdi);
   for (const auto& entry : client.report<client::HolderPage>(client::VdiHolders{0, vdi.name}).entries) {
+    if (std::ranges::count(entry.registered, mapping.holder, &client::RegistrationEntry::holder) > 0) return;
     if (vdi.lock != 0 && (mapping.holder.empty() || entry.holder != mapping.holder))
       throw CommandError(
           exit_code::in_use,
@@ -137,79 +114,13 @@ void expect_attachable(Client& client, const map::Mapping& mapping) {
   }
 }
 
-// Nothing if neither the VDI nor its name is mapped.
-std::optional<map::Mapping> same_mapping(const map::Registry& registry, const map::Mapping& wanted) {
-  for (const map::Mapping& other : registry.list()) {
-    const bool same_vdi = other.cluster == wanted.cluster && other.identity == wanted.identity;
-    if (!same_vdi && other.name != wanted.name) continue;
-    const char* conflict = has_failed(other)                     ? "and has failed"
-                           : !same_vdi                           ? "from another VDI of that name"
-                           : other.read_only != wanted.read_only ? (other.read_only ? "read-only" : "writable")
-                           : other.holder != wanted.holder       ? "with another holder"
-                                                                 : nullptr;
-    if (!conflict) return other;
-    throw CommandError(exit_code::exists, fmt::format("'{}' is already mapped here {}; first run: {}", other.name,
-                                                      conflict, shell_command("dog vdi unmap", {other.name})));
-  }
-  return std::nullopt;
-}
-
-// Waits until the device is connected and has `size`.
-map::Mapping await_mapping(const Options& options, map::Registry& registry, map::Mapping mapping, std::uint64_t size) {
-  expect_supervisor(options, registry, mapping);
-  const auto ready = [&] {
-    mapping = registry.load(mapping).value_or(mapping);
-    return !mapping.endpoint.empty() && mapping.size == size;
-  };
-  if (poll_for(options.timeout_s, ready)) return mapping;
-  throw CommandError(exit_code::not_now,
-                     fmt::format("{} is not ready: {}. See `dog vdi mapped`", mapping.device(),
-                                 mapping.problem.empty() ? "it has its old size" : mapping.problem));
-}
-
-// Programs may share a holder name that the user chose. Connections under the default name are left from a crash of
-// this host, or come from a clone of it.
-nbd::ServedExport first_connection(const Options& options, Client& client, map::Cluster& remote, map::Mapping& mapping,
-                                   bool shared) {
-  std::expected<nbd::ServedExport, map::ConnectError> served;
-  poll_for(options.timeout_s, [&] {
-    const auto view = remote.view(mapping);
-    if (view && !shared && view->holder == mapping.holder) mapping.connections = view->connections;
-    served =
-        view ? map::connect_mapping(remote, mapping, *view) : std::unexpected(map::ConnectError{view.error(), true});
-    return served || !served.error().waiting;
-  });
-  if (served) return *served;
-  expect_attachable(client, mapping);
-  throw CommandError(served.error().waiting ? exit_code::not_now : exit_code::system,
-                     fmt::format("cannot map VDI '{}': {}", mapping.name, served.error().message));
-}
-
 map::Mapping map_once(const Options& options, Client& client, map::Registry& registry, const MapArguments& arguments) {
   map::Mapping mapping = wanted_mapping(options, client, arguments);
   if (!same_mapping(registry, mapping)) expect_attachable(client, mapping);
   expect_nbd_driver();
   expect_root();
-  lock_mapping(options, registry, mapping);
-  if (const auto existing = same_mapping(registry, mapping)) {
-    if (!mapping.holder.empty()) expect_attachable(client, mapping);
-    return await_mapping(options, registry, *existing, mapping.size);
-  }
-
-  map::RemoteCluster remote;
-  const auto served = first_connection(options, client, remote, mapping, !arguments.holder.empty());
-  try {
-    map::KernelDevice::create(mapping, served, remote.socket());
-    registry.store(mapping);
-    expect_supervisor(options, registry, mapping, remote.socket());
-  } catch (const std::exception&) {
-    map::KernelDevice(mapping).disconnect();
-    remote.disconnect();
-    registry.remove(mapping);
-    throw;
-  }
-  const map::UniqueFd first_open(::open(mapping.device().c_str(), O_RDONLY | O_CLOEXEC));  // reads the partition table
-  return mapping;
+  return map::map_device(registry, mapping,
+                         {options.timeout_s, !arguments.holder.empty(), [&] { expect_attachable(client, mapping); }});
 }
 
 void map_vdi(const Options& options, Client& client, const MapArguments& arguments) {
@@ -241,64 +152,14 @@ map::Mapping find_mapping(const map::Registry& registry, const std::string& targ
   throw CommandError(exit_code::missing, fmt::format("'{}' is not mapped on this host; see `dog vdi mapped`", target));
 }
 
-// A flush cannot be interrupted, so it starts only when the cluster serves. A failed device has nothing to flush.
-void flush_device(const Options& options, map::Registry& registry, map::Mapping mapping, int fd) {
-  if (mapping.failed || mapping.read_only) return;
-  expect_supervisor(options, registry, mapping);
-  map::RemoteCluster remote;
-  const auto flushed = poll_for(options.timeout_s, [&]() -> std::expected<void, std::string> {
-    mapping = registry.load(mapping).value_or(mapping);
-    if (mapping.failed) return {};
-    if (mapping.endpoint.empty()) return std::unexpected(mapping.problem);
-    if (const auto view = remote.view(mapping); !view) return std::unexpected(view.error());
-    if (::fsync(fd) != 0) return std::unexpected(std::strerror(errno));
-    return {};
-  });
-  if (!flushed)
-    throw CommandError(exit_code::not_now, fmt::format("cannot flush {}: {}. Retry later, or unmap it with --force",
-                                                       mapping.device(), flushed.error()));
-}
-
-map::UniqueFd claim_and_flush(const Options& options, map::Registry& registry, const map::Mapping& mapping) {
-  constexpr int probe_s = 3;  // udev opens a device briefly after each change
-  const map::KernelDevice device(mapping);
-  if (!device.exists()) return map::UniqueFd();
-  auto claimed = poll_for(probe_s, [&] { return device.claim(); });
-  if (!claimed)
-    throw CommandError(exit_code::in_use,
-                       fmt::format("{} is in use: {}. Unmount or close it first", mapping.device(), claimed.error()));
-  flush_device(options, registry, mapping, claimed->get());
-  return std::move(*claimed);
-}
-
 void unmap_vdi(const Options& options, const MapArguments& arguments) {
   map::Registry registry;
   map::Mapping mapping = find_mapping(registry, arguments.vdi());
   expect_root();
-  map::UniqueFd claimed;
-  if (!arguments.force) {  // --force must get past a command that hangs in a flush
-    lock_mapping(options, registry, mapping);
-    claimed = claim_and_flush(options, registry, find_mapping(registry, mapping.name));
-  }
-  if (!poll_for(options.timeout_s, [&] { return map::replace_supervisor(registry, mapping); }))
-    throw CommandError(exit_code::system, "the supervisor of the device did not stop; retry later");
-  mapping = find_mapping(registry, mapping.name);
   json result = mapping_json(registry, mapping);
   result["state"] = "unmapped";
-  map::KernelDevice(mapping).disconnect();
-  claimed = map::UniqueFd();
-
-  // The record stays until the lock is released, so that the command can be repeated.
-  mapping.failed = true;
-  mapping.problem = "the unmap is incomplete";
-  registry.store(mapping);
-  map::RemoteCluster remote;
-  const auto released = poll_for(options.timeout_s, [&] { return map::release_lock(remote, mapping); });
-  if (released || arguments.force) registry.remove(mapping);
-  if (!released)
-    throw CommandError(exit_code::failed,
-                       fmt::format("the device is disconnected, but holder '{}' may still have the lock: {}",
-                                   mapping.holder, released.error()));
+  result["pid"] = nullptr;
+  map::unmap_device(registry, mapping, options.timeout_s, arguments.force);
   fmt::print("{}\n", options.json ? result.dump(2) : client::printable(fmt::format("Unmapped '{}'.", mapping.name)));
 }
 

@@ -9,7 +9,7 @@
 #include <cstring>
 #include <thread>
 
-#include "apps/dog/images/child_process.hpp"
+#include "apps/child_process/child_process.hpp"
 #include "runtime/os/clock.hpp"
 #include "runtime/secure/key_file.hpp"
 

@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "apps/child_process/child_process.hpp"
 #include "apps/dog/guests/qemu_nbd.hpp"
-#include "apps/dog/images/child_process.hpp"
 #include "core/services/http/json.hpp"
 #include "runtime/backup/file_io.hpp"
 

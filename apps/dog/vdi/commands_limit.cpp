@@ -14,8 +14,6 @@ namespace sd::dog {
 
 namespace {
 
-constexpr std::uint32_t default_burst_s = 10;
-
 struct LimitArguments {
   std::string name;
   // Empty: unchanged. 0: removed.

@@ -128,8 +128,11 @@ refused 1 'may still have the lock' "unmap --force ends waiting requests" '{ rea
 holds "and leaves nothing" 'eventually nothing_left'
 holds "as after a crash, map waits for the cluster and gets its lock back" \
   'start 1 2 3 && dog vdi map d --wait 120 && writes d && dog vdi unmap d && unlocked d'
-refused 2 'requires TLS.*--socket' "a cluster that requires TLS" \
+holds "a cluster that requires TLS" \
   'stop TERM 1 2 3 && dog security key /run/key && export SHEEPDOG_CLUSTER_KEY=/run/key && start 1 2 3 && healthy && dog vdi map d'
+holds "fails over through a relay" 'n=$(serving) && stop KILL $n && eventually left $n && writes d && start $n && healthy'
+holds "survives the loss of the relay, and leaves none" \
+  'kill -9 $(pidof sheepdog-tls) && writes d && dog vdi unmap d && unlocked d && eventually eval "! pidof sheepdog-tls"'
 holds "is mapped through the socket, and survives a restart" \
   'dog vdi map d --socket /run/1.sock && restart KILL 1 && writes d && dog vdi unmap d && unlocked d'
 summary

@@ -1,4 +1,4 @@
-#include "apps/dog/images/child_process.hpp"
+#include "apps/child_process/child_process.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -8,11 +8,14 @@
 
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
-#include "apps/dog/client.hpp"
+#include "runtime/backup/error.hpp"
 #include "runtime/backup/file_io.hpp"
 
-namespace sd::dog {
+namespace sd {
+
+using namespace backup;
 
 namespace {
 
@@ -43,14 +46,16 @@ int run_child(const std::vector<std::string>& words, const ChildOutput& output) 
   ::posix_spawn_file_actions_init(&actions);
   if (output.on_line) ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
   if (output.hide_errors) ::posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+  if (output.merge_errors) ::posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
   pid_t child = 0;
   const int error = ::posix_spawnp(&child, argv.front(), &actions, nullptr, argv.data(), environ);
   ::posix_spawn_file_actions_destroy(&actions);
   if (output.on_line) ::close(ends[1]);
   if (error != 0)
-    throw CommandError(exit_code::system,
-                       fmt::format("cannot run {}: {}{}", words.front(), std::strerror(error),
-                                   error == ENOENT ? "; install qemu-utils, or use a raw image" : ""));
+    throw CommandError(exit_code::system, fmt::format("cannot run {}: {}{}", words.front(), std::strerror(error),
+                                                      error == ENOENT && words.front().starts_with("qemu")
+                                                          ? "; install qemu-utils, or use a raw image"
+                                                          : ""));
   if (output.on_line) read_lines(from.fd, output.on_line);
   int status = 0;
   while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
@@ -58,4 +63,4 @@ int run_child(const std::vector<std::string>& words, const ChildOutput& output) 
   return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-}  // namespace sd::dog
+}  // namespace sd
