@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the Debian packages `sheepdog`, `sheepdog-tools`, `sheepdog-sim` and `sheepdog-proxmox` in build/packages/, and
-# prints their paths. Missing build dependencies are installed first (as root, or with sudo).
+# Builds the Debian packages `sheepdog`, `sheepdog-tools`, `sheepdog-sim`, `sheepdog-proxmox` and `sheepdog-csi` in
+# build/packages/, and prints their paths. Missing build dependencies are installed first (as root, or with sudo).
 #
 #   scripts/package.sh
 set -euo pipefail
@@ -13,7 +13,7 @@ esac
 {
   scripts/setup.sh --packaging
   cmake --preset release -DSD_DPDK=ON
-  cmake --build --preset release -j "${SD_JOBS:-$(nproc)}" --target documents
+  cmake --build --preset release -j "${SD_JOBS:-$(nproc)}" --target documents sheepdog-csi
   rm -rf build/packages
   umask 022
   cpack --config build/release/CPackConfig.cmake -B build/packages

@@ -112,7 +112,7 @@ def page(programs: Path) -> str:
     shared = ", ".join(f"`{entry.syntax.split()[0]}`" for entry in shepherd if entry in sheep)
     text += f"\n## shepherd\n\nAs for `sheep`: {shared}.\n"
     text += option_table([entry for entry in shepherd if entry not in sheep])
-    for name in ("sheepfs", "storedump"):
+    for name in ("sheepfs", "storedump", "sheepdog-csi"):
         text += f"\n## {name}\n" + option_table(read_help(programs / name).options())
     dog = read_help(programs / "dog")
     text += "\n## dog\n" + option_table(dog.options())

@@ -6,6 +6,7 @@
 #   scripts/setup.sh              everything that scripts/test.sh needs (as root, or with sudo)
 #   scripts/setup.sh --minimal    only what building the programs and scripts/quickstart.sh need: no tests, no DPDK
 #   scripts/setup.sh --packaging  only what scripts/package.sh needs
+#   scripts/setup.sh --image      only what scripts/image.sh needs besides
 #   scripts/setup.sh --vm         everything, and the virtual machines of scripts/test.sh --long
 #   scripts/setup.sh --long       everything that scripts/test.sh --long needs: also a cross compiler for arm64
 #   scripts/setup.sh --check      with any of these: only list what is missing; exit 1 if anything is
@@ -20,6 +21,7 @@ for option in "$@"; do
     --check) check=1 ;;
     --minimal) packages=("${for_quickstart[@]}") unpack_boost=1 ;;
     --packaging) packages=("${for_packaging[@]}") ;;
+    --image) packages=("${for_image[@]}") ;;
     --vm) packages=("${for_guests[@]}") ;;
     --long) packages=("${for_long_tests[@]}") ;;
     -h | --help) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; exit 0 ;;

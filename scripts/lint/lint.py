@@ -68,7 +68,7 @@ def compiler_flags(build: Path) -> list[str]:
     for entry in json.loads((build / "compile_commands.json").read_text()):
         for word in shlex.split(entry["command"].replace("-isystem ", "-isystem")):
             if word.startswith(("-D", "-isystem", "-I/usr")) and not word.startswith("-DSD_VERSION="):
-                flags.add(word)
+                flags.add(word.replace(f"{Path.cwd()}/", ""))  # so that checkouts share the cache
     return ["-std=c++23", "-w", *sorted(flags)]
 
 

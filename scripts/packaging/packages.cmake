@@ -1,5 +1,5 @@
 # The Debian packages `sheepdog`, `sheepdog-tools` and `sheepdog-sim`: one for each component of install.cmake.
-# proxmox/package.cmake adds `sheepdog-proxmox`. scripts/package.sh builds them.
+# proxmox/package.cmake adds `sheepdog-proxmox`, and apps/csi/csi.cmake `sheepdog-csi`. scripts/package.sh builds them.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "The Sheepdog project <maintainers@sheepdog.example>")
 set(CPACK_PACKAGE_HOMEPAGE_URL "")
@@ -38,4 +38,5 @@ set(scripts ${CMAKE_SOURCE_DIR}/scripts/packaging)
 set(CPACK_DEBIAN_NODE_PACKAGE_CONTROL_EXTRA ${scripts}/postinst ${scripts}/prerm ${scripts}/postrm ${scripts}/conffiles)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 include(${scripts}/proxmox/package.cmake)
+include(${CMAKE_SOURCE_DIR}/apps/csi/csi.cmake)
 include(CPack)

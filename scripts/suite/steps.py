@@ -45,7 +45,7 @@ FEATURES = (
 
 # Every scripts/tests/*/test-NAME.sh is a step, except those that other scripts call or that have steps of their own.
 HELPERS = "docs-page docs-scenarios map-guest nfs-linux".split()
-OWN_STEPS = "io restarts chaos dpdk services vm libvirt release-upgrade quickstart".split()
+OWN_STEPS = "io restarts chaos dpdk services vm libvirt release-upgrade quickstart kubernetes".split()
 LONGEST = "recovery ec vdi dog fencing vhost mirror backup fixtures interface".split()  # they start first
 BUSY = "flood".split()
 SHARDS = "SHEEPDOG_SHEEP_LOOPS=3"
@@ -58,7 +58,7 @@ def build(preset: str, jobs: int, targets: str, part: str = "") -> Step:
 
 
 def build_release(jobs: int) -> Step:
-    return build("release", jobs, "programs documents")
+    return build("release", jobs, "programs documents sheepdog-csi")
 
 
 def ctest(preset: str, jobs: int, *options: str) -> str:
@@ -91,7 +91,7 @@ def real_programs(preset: str) -> Iterator[Step]:
     found = {path.stem.removeprefix("test-") for path in Path("scripts/tests").glob("*/test-*.sh")}
     for name in [*LONGEST, *sorted(found - {*HELPERS, *OWN_STEPS, *LONGEST})]:
         yield real(f"test-{name}", script(name), preset, Load.BUSY_NODES if name in BUSY else Load.NODES)
-    yield real("pytest", f"{sys.executable} -m pytest scripts/tests -m 'not long'", preset)
+    yield real("pytest", f"{sys.executable} -m pytest scripts/tests -m 'not long and not kubernetes'", preset)
     yield real("reference", f"scripts/reference.py --check --programs build/{preset}/bin", preset)
     # Only that it runs: its figures mean nothing beside other tests.
     yield real("bench", f"scripts/bench.sh --servers sheep1 --against build/{preset}/bin --rounds 1 --seconds 1 "
@@ -191,6 +191,9 @@ def long_real_programs() -> Iterator[Step]:
                        f"{script(name)} {options.get(name, '--long')}")
         yield busy(f"test-libvirt, Linux {linux}", f"SD_GUEST_LINUX={linux} {script('libvirt')}")  # the host's QEMU
     yield busy("pytest, guests", f"{sys.executable} -m pytest scripts/tests -m long")
+    yield real("test-kubernetes", script("kubernetes"), "release", Load.ALONE)
+    yield busy("test-kubernetes, Linux 6.12",
+               f"SD_GUEST_QEMU=10 SD_GUEST_LINUX=6.12 {script('kubernetes')} --only node_test")
     for commit in ("d8b67ccc", "4e04082"):
         yield real(f"test-release-upgrade {commit}", f"{script('release-upgrade')} --from {commit}", "release",
                    Load.ALONE)
@@ -202,7 +205,7 @@ def long_real_programs() -> Iterator[Step]:
 
 def all_steps(jobs: int, long: bool) -> list[Step]:
     steps = [
-        build("sim", jobs, "programs documents servicesim"),
+        build("sim", jobs, "programs documents sheepdog-csi servicesim"),
         *([build_release(jobs)] if long else []),
         build("debug", jobs, "tests fuzzers sheepsim sheep dog sheepfs"),
         *real_programs("release" if long else "sim"),

@@ -15,7 +15,9 @@ libraries=(
 for_building=(g++ cmake ninja-build 'pkgconf|pkg-config' ccache "${libraries[@]}")
 # boost-headers.sh provides Boost's headers.
 for_quickstart=("${for_building[@]}" "$boost_library" qemu-utils e2fsprogs util-linux)
-for_packaging=("${for_building[@]}" "$boost_development" libdpdk-dev dpkg-dev file)
+for_csi=(libgrpc++-dev libprotobuf-dev protobuf-compiler libmount-dev)
+for_packaging=("${for_building[@]}" "$boost_development" libdpdk-dev dpkg-dev file "${for_csi[@]}")
+for_image=(mmdebstrap umoci curl)
 for_tests=(
   "${for_packaging[@]}"
   # a second compiler, which also fuzzes; a faster linker; linters
@@ -25,13 +27,13 @@ for_tests=(
   libgtest-dev libgmock-dev librapidcheck-dev python3-pytest
   # real clients to test with, servers to compare with, and what the scripts call
   qemu-utils qemu-system-x86 e2fsprogs util-linux fuse3 dpdk fio nbd-client libnbd-bin python3 python3-libnbd nbdkit
-  libnfs-utils iproute2 iptables procps btrfs-progs jq
+  libnfs-utils iproute2 iptables procps btrfs-progs xfsprogs kmod jq python3-grpcio python3-protobuf python3-yaml
   awscli s3cmd rclone python3-boto3 python3-swiftclient curl openssl zstd xz-utils bzip2
   # checking packages and their units, systems to install them on; a browser for the monitor's page
   lintian man-db systemd python3-seccomp debootstrap 'chromium-headless-shell|chromium|chromium-browser'
 )
 for_guests=("${for_tests[@]}" seabios busybox-static cpio libvirt-{daemon,daemon-driver-qemu,clients})
-for_long_tests=("${for_guests[@]}" g++-aarch64-linux-gnu)
+for_long_tests=("${for_guests[@]}" g++-aarch64-linux-gnu "${for_image[@]}" socat)
 
 installed_packages() { dpkg-query -W -f '${Package} ${db:Status-Status}\n' | awk '$2 == "installed" { print $1 }'; }
 

@@ -38,7 +38,7 @@ add_programs() {
   mkdir -p "$work"/initrd/{opt,sys,run,etc} || return 1
   for program; do
     strip -o "$work/initrd/opt/${program##*/}" "$program" || return 1
-    ldd "$program" | grep -o '/[^ ]*' | xargs cp -L --parents -t "$work/initrd" || return 1
+    ldd "$program" | grep -o '/[^ ]*' | xargs -r cp -L --parents -t "$work/initrd" || return 1
   done
 }
 
@@ -78,7 +78,7 @@ make_initrd() {
 # is too late for the kernel's check of it, which would end in a panic.
 exec_guest() {
   exec qemu-system-x86_64 -accel tcg -M q35 -m 256 -nodefaults -no-reboot -display none -serial stdio -kernel "$kept/vmlinuz" \
-    -initrd "$work/initrd.gz" -append "console=ttyS0 quiet panic=-1 no_timer_check" "$@"
+    -initrd "$work/initrd.gz" -append "console=ttyS0 quiet panic=-1 no_timer_check mitigations=off" "$@"
 }
 
 # boot_guest SAYS OPTIONS...: a machine whose console is the file $work/console; returns when it said that. `vm` is its process.

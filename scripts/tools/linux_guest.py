@@ -10,18 +10,25 @@ from local_cluster import ROOT, wait_until
 VERSIONS = (("7.2", "6.1"), ("10", "6.12"))  # QEMU and Linux of Debian 12 and 13
 START = """
 source "$SD_ROOT/scripts/tools/guest.sh" && can_boot && mapfile -t programs < <(printf %s "$PROGRAMS") &&
-add_programs "${programs[@]}" && make_initrd 'nbd virtio_blk' <"$SD_ROOT/scripts/tests/hypervisors/test-map-guest.sh" &&
+add_programs "${programs[@]}" &&
+make_initrd "nbd virtio_blk $DRIVERS" \\
+  < <(echo "$PRELUDE"; cat "$SD_ROOT/scripts/tests/hypervisors/test-map-guest.sh") &&
 exec_guest "$@"
 """
 
 
 class Guest:
-    """Has busybox, `programs`, and the shell functions of test-map-guest.sh. `options` are for QEMU."""
+    """Has busybox, `programs`, and the shell functions of test-map-guest.sh. `options` are for QEMU.
 
-    def __init__(self, work: Path, versions: tuple[str, str], programs: Sequence[Path], options: Sequence[str]) -> None:
+    It also has the files below `work`/initrd. It runs `prelude` after loading `drivers`.
+    """
+
+    def __init__(self, work: Path, versions: tuple[str, str], programs: Sequence[Path], options: Sequence[str],
+                 drivers: str = "", prelude: str = "") -> None:
         self.console, self.commands = work / "console", 0
         variables = {"SD_ROOT": str(ROOT), "SD_GUEST_QEMU": versions[0], "SD_GUEST_LINUX": versions[1],
-                     "work": str(work), "PROGRAMS": "\n".join(map(str, programs))}
+                     "work": str(work), "PROGRAMS": "\n".join(map(str, programs)), "DRIVERS": drivers,
+                     "PRELUDE": prelude}
         with self.console.open("wb") as console:
             self.process = subprocess.Popen(["bash", "-c", START, "-", "-cpu", "Westmere", *options], bufsize=0,
                                             env=os.environ | variables, stdin=subprocess.PIPE, stdout=console,

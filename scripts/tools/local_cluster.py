@@ -87,6 +87,9 @@ class Cluster:
         self.wait_healthy()
         return self.nodes
 
+    def addresses(self) -> str:
+        return ",".join(f"{HOST}:{node.port}" for node in self.nodes)
+
     def all_up(self) -> bool:
         result = self.nodes[0].run_dog("--json", "node", "list")
         return result.returncode == 0 and sum(node["up"] for node in json.loads(result.stdout)) == len(self.nodes)

@@ -6,7 +6,7 @@ import socket
 from collections.abc import Iterator
 from pathlib import Path
 
-HOST = "127.0.0.1"
+HOST = os.environ.get("SD_BIND", "127.0.0.1")
 FIRST, RANGE, RANGES = 12000, 64, 296
 LOCKS = Path("/tmp/sheepdog-ports")  # all users share it
 

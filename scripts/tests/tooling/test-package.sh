@@ -28,6 +28,7 @@ check "sheepdog-tools has tools, manual and completion" has_files sheepdog-tools
   usr/share/bash-completion/completions/dog
 check "sheepdog-proxmox has the plugin and its manual" has_files sheepdog-proxmox usr/share/perl5/PVE/Storage/Custom/SheepdogPlugin.pm \
   usr/share/doc/sheepdog-proxmox/proxmox.md
+check "sheepdog-csi has the driver and its chart" has_files sheepdog-csi usr/bin/sheepdog-csi usr/share/sheepdog-csi/{sheep-pod.sh,chart/Chart.yaml}
 check_exit 0 '^all$' "it is for all architectures" dpkg-deb -f "$made"/sheepdog-proxmox_*.deb Architecture
 field() { dpkg-deb -f "$made"/sheepdog_*.deb "$1"; }
 check_exit 0 'librte-eal' "sheep is built with DPDK" field Depends

@@ -1,0 +1,296 @@
+"""The CSI controller against real nodes."""
+import itertools
+import signal
+import socket
+import struct
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, suppress
+
+import nbd
+import pytest
+
+from csi_plugin import MIB, Controller, Refused, capability
+from local_cluster import BINARIES, wait_until
+from ports import HOST
+
+LIGHT = ("--journal-size", "32", "--poll-us", "0")
+SHARED = capability("block", "MULTI_NODE_MULTI_WRITER")
+
+
+@pytest.fixture
+def start_controller(cluster):
+    with ExitStack() as running:
+        sockets = (cluster.directory / f"csi{number}.sock" for number in itertools.count())
+        yield lambda *options: running.enter_context(closing(Controller(next(sockets), *options)))
+
+
+@pytest.fixture
+def csi(cluster, start_controller):
+    cluster.start(3, *LIGHT)
+    return start_controller("-a", cluster.addresses())
+
+
+def refused(pattern):
+    return pytest.raises(Refused, match=pattern)
+
+
+def names(cluster):
+    return sorted(vdi["name"] for vdi in cluster.nodes[0].dog("vdi", "list"))
+
+
+def connect(node, export):
+    client = nbd.NBD()
+    client.set_export_name(export)
+    client.connect_unix(str(node.nbd_socket))
+    return client
+
+
+def test_bad_requests_change_nothing(cluster, csi):
+    volume = csi.create("a", 32)
+    snapshot = csi.snapshot("s", volume)
+    cluster.nodes[0].dog("pool", "set", "default", "--quota", "100M")
+    before = names(cluster)
+    for expected, arguments in [
+            ("INVALID_ARGUMENT.*'replicas' is unknown.*copies", {"replicas": "2"}),
+            ("INVALID_ARGUMENT.*no pool 'ssd'.*dog pool list", {"pool": "ssd"}),
+            ("INVALID_ARGUMENT.*from 1 to 31", {"copies": "258"}),
+            ("INVALID_ARGUMENT.*not both", {"copies": "2", "copy_policy": "2:1"}),
+            ("INVALID_ARGUMENT.*between 1 and 3", {"min_copies": "4"}),
+            ("INVALID_ARGUMENT.*may mean bits", {"bandwidth": "100Mbit"}),
+            ("INVALID_ARGUMENT.*needs a sustained rate", {"burst_iops": "5"}),
+            ("INVALID_ARGUMENT.*volumeMode: Block", {"access": capability("ext4", "MULTI_NODE_MULTI_WRITER")}),
+            ("INVALID_ARGUMENT.*use ext4 or xfs", {"access": capability("btrfs")}),
+            ("INVALID_ARGUMENT.*negative", {"mib": -1}),
+            ("RESOURCE_EXHAUSTED", {"copies": "4"}),
+            ("RESOURCE_EXHAUSTED.*quota", {"mib": 200}),
+            ("RESOURCE_EXHAUSTED.*quota", {"mib": 200, "source": snapshot}),
+            ("OUT_OF_RANGE.*at least that size", {"source": snapshot}),
+            ("OUT_OF_RANGE.*16 PiB", {"mib": 1 << 42}),
+            ("NOT_FOUND", {"source": "csi-a@none"})]:
+        with refused(expected):
+            csi.create("b", **arguments)
+    for arguments in ({"mib": 64}, {"copies": "2"}, {"source": snapshot}):
+        with refused("ALREADY_EXISTS"):
+            csi.create("a", **arguments)
+    with refused("OUT_OF_RANGE.*cannot be smaller"):
+        csi.ControllerExpandVolume(volume_id=volume, capacity_range={"limit_bytes": MIB})
+    smaller = csi.ControllerExpandVolume(volume_id=volume, capacity_range={"required_bytes": MIB})
+    assert smaller.capacity_bytes == 32 * MIB
+    csi.DeleteSnapshot(snapshot_id=volume)
+    csi.DeleteVolume(volume_id=snapshot)
+    assert names(cluster) == before
+    assert csi.GetSnapshot(snapshot_id=snapshot).snapshot.ready_to_use
+    assert csi.GetCapacity().available_capacity == 68 * MIB
+
+
+def test_any_name_gets_its_own_volume_and_is_listed_once(csi):
+    made = [csi.create(name) for name in ("a b", "a-b", "a/b@c?d", "ü" * 64, "ü" * 63, "x.new-1")]
+    assert max(len(csi.snapshot("ü" * 63 + str(number), volume)) for number, volume in enumerate(made)) <= 128
+    first = csi.ListVolumes(max_entries=4)
+    csi.DeleteVolume(volume_id=first.entries[0].volume.volume_id)
+    rest = csi.ListVolumes(starting_token=first.next_token)
+    assert [entry.volume.volume_id for entry in (*first.entries, *rest.entries)] == sorted(made)
+
+
+@pytest.mark.parametrize("trash", [False, True])
+def test_a_snapshot_outlives_its_volume(cluster, csi, trash):
+    node = cluster.nodes[0]
+    if trash:
+        node.dog("trash", "retention", "1d")
+    volume = csi.create("a", copies="1", iops="500")
+    connect(node, volume).pwrite(b"x" * 4096, 0)
+    snapshot = csi.snapshot("s", volume)
+    csi.DeleteVolume(volume_id=volume)
+    assert (volume in str(node.dog("trash", "list"))) == trash
+    assert csi.snapshot("s", volume) == snapshot
+    assert len(csi.ListSnapshots(source_volume_id=volume).entries) == 1
+    restored = csi.create("b", 32, snapshot)
+    csi.DeleteSnapshot(snapshot_id=snapshot)
+    wait_until("the redundancy of the new class", lambda: node.dog("vdi", "info", restored)["copies"] == 3)
+    assert csi.create("b", 32, snapshot) == restored
+    client = connect(node, restored)
+    assert (client.get_size(), client.pread(4096, 0)) == (32 * MIB, b"x" * 4096)
+
+
+def test_a_group_is_deleted_whole_or_not_at_all(cluster, csi):
+    volumes = [csi.create(name) for name in "abc"]
+    group = csi.CreateVolumeGroupSnapshot(name="g", source_volume_ids=volumes[:2]).group_snapshot
+    members = [each.snapshot_id for each in group.snapshots]
+    named = {"group_snapshot_id": group.group_snapshot_id, "snapshot_ids": members}
+    with refused("ALREADY_EXISTS"):
+        csi.CreateVolumeGroupSnapshot(name="g", source_volume_ids=volumes)
+    with refused("INVALID_ARGUMENT.*belongs to a group"):
+        csi.DeleteSnapshot(snapshot_id=members[0])
+    with refused("INVALID_ARGUMENT.*other snapshots"):
+        csi.DeleteVolumeGroupSnapshot(**named | {"snapshot_ids": members[:1]})
+    cluster.nodes[0].dog("vdi", "protect", members[1])
+    with refused("FAILED_PRECONDITION.*protected"):
+        csi.DeleteVolumeGroupSnapshot(**named)
+    assert csi.GetVolumeGroupSnapshot(**named).group_snapshot == group
+
+
+def test_detaching_fences_exactly_that_node(cluster, csi):
+    volume = csi.create("a", access=SHARED)
+    csi.attach(volume, "a")
+    with refused("FAILED_PRECONDITION.*csi~a"):
+        csi.attach(volume, "b")
+    with refused("ALREADY_EXISTS"):
+        csi.attach(volume, "a", SHARED)
+    with refused("FAILED_PRECONDITION"):
+        csi.DeleteVolume(volume_id=volume)
+    csi.ControllerUnpublishVolume(volume_id=volume)
+
+    clients = {}
+    for name, node in zip("ab", cluster.nodes):
+        csi.attach(volume, name, SHARED)
+        clients[name] = connect(node, f"{volume}?exclusive=csi~{name}")
+        clients[name].pwrite(name.encode() * 512, 0)
+    for name in "aac":
+        csi.detach(volume, name)
+    with pytest.raises(nbd.Error, match="not permitted"):
+        clients["a"].pwrite(b"a" * 512, 0)
+    assert clients["b"].pread(512, 0) == b"b" * 512
+    assert csi.ListVolumes().entries[0].status.published_node_ids == ["csi~b"]
+
+    node = cluster.nodes[0]
+    assert node.run_dog("vdi", "lock", "register", volume, "ha~c").returncode == 9
+    assert node.run_dog("vdi", "lock", "unregister", volume, "ha~c").returncode == 5
+    node.dog("vdi", "lock", "register", volume, "ha~c", "--group", "writers")
+    lock = node.dog("vdi", "lock", "unregister", volume, "csi~b")
+    assert (lock["registered"], lock["fenced"]) == (["ha~c"], [])
+
+
+class Interrupter:
+    """A proxy for a node's client port. In place of the reply number `countdown`, it calls `interrupt`."""
+
+    def __init__(self, node):
+        self.node, self.countdown, self.interrupt = node, 0, None
+        self.listener = socket.create_server((HOST, 0))
+        self.address = f"{HOST}:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    def serve(self):
+        with suppress(OSError):
+            while True:
+                with self.listener.accept()[0] as client, socket.create_connection((HOST, self.node.port)) as node:
+                    while request := self.frame(client):
+                        node.sendall(request)
+                        reply = self.frame(node)
+                        self.countdown -= 1
+                        if self.countdown == 0:
+                            self.interrupt()
+                            break
+                        client.sendall(reply)
+
+    @staticmethod
+    def frame(connection):
+        head = connection.recv(4, socket.MSG_WAITALL)
+        return head and head + connection.recv(struct.unpack(">I", head)[0], socket.MSG_WAITALL)
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+
+@pytest.mark.parametrize("killed", [True, False], ids=["killed", "reply-lost"])
+def test_every_call_survives_an_interruption_after_each_of_its_requests(cluster, start_controller, killed):
+    node = cluster.start(3, *LIGHT)[0]
+    with closing(Interrupter(node)) as proxy:
+        csi = start_controller("-a", proxy.address)
+        proxy.interrupt = (lambda: (csi.close(), csi.start())) if killed else lambda: None
+
+        def twice(call, *arguments, **fields):
+            proxy.countdown = step
+            try:
+                call(*arguments, **fields)
+            except Refused as refusal:
+                assert str(refusal).startswith("UNAVAILABLE")
+            interrupted.append(proxy.countdown <= 0)
+            proxy.countdown = 0
+            return call(*arguments, **fields)
+
+        for step in itertools.count(3):  # the first two only open the session
+            interrupted = []
+            first = twice(csi.create, "a", copies="2")
+            twice(csi.attach, first, "n")
+            twice(csi.ControllerExpandVolume, volume_id=first, capacity_range={"required_bytes": 20 * MIB})
+            snapshot = twice(csi.snapshot, "s", first)
+            second = twice(csi.create, "b", 32, snapshot, copies="2", min_copies="2", bandwidth="10Mi")
+            made = node.dog("vdi", "info", second)
+            assert (made["size"], made["min_copies"], made["limits"]["bandwidth"]) == (32 * MIB, 2, 10 * MIB)
+            group = twice(csi.CreateVolumeGroupSnapshot, name="g", source_volume_ids=[first, second]).group_snapshot
+            assert len(csi.ListSnapshots().entries) == 3
+            twice(csi.DeleteVolumeGroupSnapshot, group_snapshot_id=group.group_snapshot_id,
+                  snapshot_ids=[each.snapshot_id for each in group.snapshots])
+            twice(csi.DeleteSnapshot, snapshot_id=snapshot)
+            twice(csi.detach, first, "n")
+            for volume in (first, second):
+                twice(csi.DeleteVolume, volume_id=volume)
+            assert names(cluster) == [] and not csi.ListSnapshots().entries
+            if not any(interrupted):
+                break
+        assert step > 10
+
+
+def test_a_retry_is_aborted_while_the_first_call_runs(cluster, start_controller):
+    with closing(Interrupter(cluster.start(1, *LIGHT)[0])) as proxy, ThreadPoolExecutor() as threads:
+        csi, resume = start_controller("-a", proxy.address), threading.Event()
+        proxy.countdown, proxy.interrupt = 1, lambda: resume.wait(60)
+        threads.submit(csi.create, "a")
+        wait_until("the first call", lambda: proxy.countdown == 0)
+        with refused("ABORTED"):
+            csi.create("a")
+        resume.set()
+
+
+def test_a_node_without_a_majority_is_not_believed(cluster, csi, start_controller):
+    volume = csi.create("a")
+    connect(cluster.nodes[1], volume).pwrite(b"x" * 512, 0)
+    assert not csi.ControllerGetVolume(volume_id=volume).status.volume_condition.abnormal
+    cluster.nodes[0].kill()
+    later = csi.create("b")
+    wait_until("the condition", lambda: csi.ControllerGetVolume(volume_id=volume).status.volume_condition.abnormal)
+    assert "2 of 3" in csi.ControllerGetVolumeHealth(volume_id=volume).volume_health.health_statuses[0].message
+    for node in cluster.nodes[1:]:
+        node.process.send_signal(signal.SIGSTOP)
+    cluster.nodes[0].start()
+    with refused("UNAVAILABLE"):
+        start_controller("-a", f"{HOST}:{cluster.nodes[0].port}", "--timeout", 3).ControllerGetVolume(volume_id=later)
+
+
+def test_a_full_pool_takes_no_volume(cluster, start_controller):
+    node = cluster.start(1, *LIGHT, "--store", "extent", "--store-size", "128")[0]
+    node.dog("vdi", "create", "filler", "1G")
+    client = connect(node, "filler")
+    with pytest.raises(nbd.Error, match="No space"):
+        for offset in range(0, 1024 * MIB, MIB):
+            client.pwrite(b"x" * MIB, offset, nbd.CMD_FLAG_FUA)
+    csi = start_controller("-a", cluster.addresses())
+    wait_until("the node to report it", lambda: csi.GetCapacity().maximum_volume_size.value == 0)
+    with refused("RESOURCE_EXHAUSTED.*is full"):
+        csi.create("a")
+
+
+@pytest.mark.parametrize("option", ["--cluster-key", "--tls-certificates"])
+def test_only_the_key_of_an_admin_works(cluster, start_controller, monkeypatch, option):
+    monkeypatch.chdir(cluster.directory)
+    if option == "--cluster-key":
+        commands = ["key own", "key other", "issue monitor weak --cluster-key own"]
+        node, admin, other, weak = "own", "own", "other", "weak/keys.psk"
+    else:
+        commands = ["init ca", "init ca2", f"issue node n --ca ca --address {HOST}", "issue admin a --ca ca",
+                    "issue admin a --ca ca2", "issue monitor m --ca ca"]
+        node, admin, other, weak = "ca/n", "ca/a", "ca2/a", "ca/m"
+    for command in commands:
+        subprocess.run([BINARIES / "dog", "security", *command.split()], check=True)
+    with monkeypatch.context() as for_dog:
+        for_dog.setenv("SHEEPDOG" + option[1:].upper().replace("-", "_"), admin)
+        cluster.start(1, *LIGHT, option, node)
+    for expected, keys in [("UNAUTHENTICATED", []), ("UNAUTHENTICATED", [option, "missing"]),
+                           ("UNAUTHENTICATED", [option, other]), ("PERMISSION_DENIED", [option, weak])]:
+        with refused(f"{expected}.*Secret"):
+            start_controller("-a", cluster.addresses(), *keys).create("a")
+    assert cluster.nodes[0].dog(option, admin, "vdi", "list") == []
+    assert start_controller("-a", cluster.addresses(), option, admin).create("a") == "csi-a"
