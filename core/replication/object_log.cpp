@@ -61,7 +61,7 @@ Object& ObjectLog::get(Oid oid) {
   return *slot;
 }
 
-void ObjectLog::trim() {
+void ObjectLog::trim(const std::function<bool(Oid)>& is_needed) {
   if (objects_.size() <= context_.limits.objects) return;
   auto at = objects_.upper_bound(trimmed_to_);
   for (std::size_t i = 0; i < trimmed_at_once && objects_.size() > context_.limits.objects; ++i) {
@@ -70,7 +70,8 @@ void ObjectLog::trim() {
     Object& object = *at->second;
     // The watermark soon passes this owner's own writes, and waiting for that saves a peering.
     const bool open = object.receipts.any_open(context_);
-    if (!object.forgettable() || (open && object.round_used && objects_.size() <= 2 * context_.limits.objects)) {
+    if (!object.forgettable() || is_needed(at->first) ||
+        (open && object.round_used && objects_.size() <= 2 * context_.limits.objects)) {
       ++at;
       continue;
     }

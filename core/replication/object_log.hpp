@@ -16,6 +16,7 @@
 // - a write is in `writes` from its sending until every acting member has acknowledged it.
 // - what waits, and what is sent, is an operation of this object.
 #pragma once
+#include <functional>
 #include <map>
 #include <memory>
 #include <string_view>
@@ -36,7 +37,7 @@ class ObjectLog final : private Queues {
   Object& get(Oid oid);
   // If there are too many objects, moves idle ones to IdleObjects, from where find() and get() bring them back.
   // Call it only between inputs, because input handlers hold references to objects.
-  void trim();
+  void trim(const std::function<bool(Oid)>& is_needed);
   // An object whose entry was set just now: it never was, so nobody has to be asked for it.
   void begin(Oid oid);
   // What is known of an object that is to be removed at its members, and may begin anew. False: something is under way.

@@ -117,7 +117,7 @@ TEST_F(ObjectLogTest, AReadThatMayShowAWriteUnderWayWaitsForIt) {
 TEST_F(ObjectLogTest, UnpeeredObjectsAreForgottenWhenThereAreTooMany) {
   for (std::uint32_t i = 0; i < 5; ++i) log.get(Oid::data(1, i)).held = {{{7, 2}}, {{7, 1}}};
   log.get(Oid::data(1, 0)).doubts.retry_at = 7;  // this one has something to do
-  log.trim();
+  log.trim([](Oid) { return false; });
   EXPECT_NE(log.find(Oid::data(1, 0)), nullptr);
   std::size_t left = 0;
   for (std::uint32_t i = 0; i < 5; ++i) left += log.find(Oid::data(1, i)) != nullptr;
@@ -127,7 +127,7 @@ TEST_F(ObjectLogTest, UnpeeredObjectsAreForgottenWhenThereAreTooMany) {
 // Members have promised to refuse writes of earlier rounds: an object that is met again may not fall back behind them.
 TEST_F(ObjectLogTest, AnObjectThatIsMetAgainKeepsItsRound) {
   for (std::uint32_t i = 0; i < 5; ++i) log.get(Oid::data(1, i)).round = i == 1 ? 3 : 0;
-  log.trim();
+  log.trim([](Oid) { return false; });
   ASSERT_EQ(log.find(Oid::data(1, 1)), nullptr);
   EXPECT_EQ(log.get(Oid::data(1, 1)).round, 3u);
 }

@@ -80,8 +80,6 @@ void Removals::allow() {
 }
 
 void Removals::run() {
-  // An attempt fails if its object leaves the table, so attempts must not push each other out.
-  const std::size_t at_once = std::clamp<std::size_t>(context_.limits.objects / 2, 1, removals_at_once);
   for (std::size_t begun = 0;; ++begun) {
     while (!answered_.empty()) {
       const std::uint32_t index = answered_.back();
@@ -93,7 +91,7 @@ void Removals::run() {
       context_.ops.erase(attempt.op);
       attempts_.erase(index);
     }
-    if (due_.empty() || attempts_.size() >= at_once || begun == removals_begun_per_input ||
+    if (due_.empty() || attempts_.size() >= removals_at_once || begun == removals_begun_per_input ||
         context_.now >= allowed_until_)
       return;
     begin(due_.take_first());

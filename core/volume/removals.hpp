@@ -44,6 +44,8 @@ class Removals {
   void on_found_empty(std::uint32_t index);
   // There are candidates, and neither the format level nor a conversion rules out their removal.
   bool pending() const;
+  // An attempt would fail if this object left the owner's table.
+  bool needs(Oid oid) const { return oid.is_data() && attempts_.contains(oid.index()); }
   // Attempts may begin for a moment from now. The node calls this periodically while the epoch is clean.
   void allow();
   // Call after each input, when no caller holds a reference to an object: this may forget objects.

@@ -81,7 +81,7 @@ void Volume::end_input(Time now) {
   partial_writes_.advance();
   index_.copies().start_some();
   if (objects_.settling().urgent()) settle();
-  objects_.trim();
+  objects_.trim([this](Oid oid) { return removals_.needs(oid); });
   index_.trim();
   shared_reads_.trim();
   next_tick_ = std::min({next_tick_, objects_.take_next_retry(), check_.take_next()});

@@ -127,7 +127,8 @@ def seeds(jobs: int, long: bool) -> Iterator[Step]:
                Load.ONE_CPU, ("build sim",))
     for name, seed in (("repair during a conversion", 31000680), ("damage without a spare strip", 32001822)):
         yield Step(f"sim two clusters, {name}", f"{SIM} --protection --seed {seed}", Load.ONE_CPU, ("build sim",))
-    yield Step("sim removals with a small table", f"{SIM} --seed 31007049 shards=1", Load.ONE_CPU, ("build sim",))
+    yield Step("sim removals with a small table", f"{SIM} --seed 31007049 shards=1 && {SIM} --seed 51003187",
+               Load.ONE_CPU, ("build sim",))
     yield Step("sim nfs, commit beside a refused write", f"{SERVICESIM} nfs --seed 2751", Load.ONE_CPU, ("build sim",))
 
 

@@ -78,7 +78,7 @@ class KubeletGuest(NetworkGuest):
 
     def join(self, kube: ControlPlane) -> None:
         self.run("mount -t cgroup2 -o nsdelegate none /sys/fs/cgroup && mkdir -p /dev/shm /dev/pts /lib/modules && "
-                 "mount --make-rshared /")
+                 "ln -s /proc/self/fd /dev/fd && mount --make-rshared /")
         self.run("containerd >/tmp/containerd.log 2>&1 &")
         self.run("eventually grep 'Start streaming server' /tmp/containerd.log")
         self.run(f"kubelet --config /etc/kubelet.json --kubeconfig /etc/kubeconfig --node-ip {self.address} "

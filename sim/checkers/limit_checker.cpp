@@ -97,6 +97,9 @@ void LimitChecker::follow(const std::string& name, Watched& vdi) const {
     }
     known = entry && entry->known_as == vdi.known_as && state.io_limits.contains(vdi.known_as);
     known_to_all = known_to_all && known;
+    if (vdi.since == never)  // a worker applies the log a little later
+      for (const NodeMachine::Serving& each : machine->serving_shards())
+        known_to_all = known_to_all && each.state.io_limits.contains(vdi.known_as);
   }
   if (known && known_to_all) vdi.since = std::min(vdi.since, world_.now);
 }
