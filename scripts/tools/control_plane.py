@@ -124,8 +124,10 @@ class ControlPlane(ExitStack):
         leaving, spec = "deletionTimestamp" in attachment["metadata"], attachment["spec"]
         if attachment["status"]["attached"] and not leaving:
             return
+        if not (drivers := self.get("csinode", spec["nodeName"])["spec"]["drivers"]):
+            raise Refused("the node plugin has not registered yet")
         names = {"volume_id": self.get("pv", spec["source"]["persistentVolumeName"])["spec"]["csi"]["volumeHandle"],
-                 "node_id": self.get("csinode", spec["nodeName"])["spec"]["drivers"][0]["nodeID"]}
+                 "node_id": drivers[0]["nodeID"]}
         patch = ["kubectl", "patch", "volumeattachment", attachment["metadata"]["name"], "--type=merge", "-p"]
         if leaving:
             plugin.ControllerUnpublishVolume(**names)
