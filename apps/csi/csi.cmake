@@ -1,4 +1,4 @@
-# sheepdog-csi and its Debian package. It is built if gRPC is installed, and is not part of the target `programs`.
+# sheepdog-csi and its Debian package. It is built if gRPC is installed.
 pkg_check_modules(CSI QUIET grpc++ protobuf mount)
 find_program(PROTOC protoc)
 if(NOT CSI_FOUND OR NOT PROTOC OR CMAKE_CROSSCOMPILING)
@@ -19,6 +19,7 @@ endforeach()
 
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/*.cpp)
 add_executable(sheepdog-csi ${sources} ${generated}/csi.pb.cc)
+add_dependencies(programs sheepdog-csi)
 sd_unity(sheepdog-csi 0)
 set_source_files_properties(${generated}/csi.pb.cc PROPERTIES COMPILE_OPTIONS -w)
 target_compile_options(sheepdog-csi PRIVATE $<$<BOOL:${SD_SIM_BUGS}>:-O0>)  # it only waits, so tests save the build time
@@ -26,12 +27,11 @@ target_include_directories(sheepdog-csi SYSTEM PRIVATE ${generated})
 target_link_options(sheepdog-csi PRIVATE LINKER:--as-needed)
 target_link_libraries(sheepdog-csi PRIVATE child_process dog_arguments core_ec core_http runtime_map ${CSI_LIBRARIES} PkgConfig::BLKID)
 
-# Not installed by a plain `cmake --install`, which must work after building only `programs`.
-install(TARGETS sheepdog-csi RUNTIME DESTINATION bin COMPONENT csi EXCLUDE_FROM_ALL)
-install(DIRECTORY ${CMAKE_CURRENT_LIST_DIR}/chart DESTINATION share/sheepdog-csi COMPONENT csi EXCLUDE_FROM_ALL)
-install(PROGRAMS ${CMAKE_CURRENT_LIST_DIR}/sheep-pod.sh DESTINATION share/sheepdog-csi COMPONENT csi EXCLUDE_FROM_ALL)
+install(TARGETS sheepdog-csi RUNTIME DESTINATION bin COMPONENT csi)
+install(DIRECTORY ${CMAKE_CURRENT_LIST_DIR}/chart DESTINATION share/sheepdog-csi COMPONENT csi)
+install(PROGRAMS ${CMAKE_CURRENT_LIST_DIR}/sheep-pod.sh DESTINATION share/sheepdog-csi COMPONENT csi)
 install(FILES docs/kubernetes.md ${packaging}/copyright ${documents}/changelog.gz DESTINATION share/doc/sheepdog-csi
-        COMPONENT csi EXCLUDE_FROM_ALL)
+        COMPONENT csi)
 
 list(APPEND CPACK_COMPONENTS_ALL csi)
 set(CPACK_DEBIAN_CSI_PACKAGE_NAME sheepdog-csi)

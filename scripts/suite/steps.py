@@ -58,7 +58,7 @@ def build(preset: str, jobs: int, targets: str, part: str = "") -> Step:
 
 
 def build_release(jobs: int) -> Step:
-    return build("release", jobs, "programs documents sheepdog-csi")
+    return build("release", jobs, "programs documents")
 
 
 def ctest(preset: str, jobs: int, *options: str) -> str:
@@ -206,7 +206,7 @@ def long_real_programs() -> Iterator[Step]:
 
 def all_steps(jobs: int, long: bool) -> list[Step]:
     steps = [
-        build("sim", jobs, "programs documents sheepdog-csi servicesim"),
+        build("sim", jobs, "programs documents servicesim"),
         *([build_release(jobs)] if long else []),
         build("debug", jobs, "tests fuzzers sheepsim sheep dog sheepfs"),
         *real_programs("release" if long else "sim"),
