@@ -12,7 +12,7 @@ import nbd
 import pytest
 
 from csi_plugin import MIB, Controller, Refused, capability
-from local_cluster import BINARIES, wait_until
+from local_cluster import BINARIES, TIMEOUT_S, wait_until
 from ports import HOST
 
 LIGHT = ("--journal-size", "32", "--poll-us", "0")
@@ -112,6 +112,20 @@ def test_a_snapshot_outlives_its_volume(cluster, csi, trash):
     assert csi.create("b", 32, snapshot) == restored
     client = connect(node, restored)
     assert (client.get_size(), client.pread(4096, 0)) == (32 * MIB, b"x" * 4096)
+
+
+def test_a_clone_moves_to_the_pool_of_its_class(cluster, start_controller):
+    node = cluster.start(2, *LIGHT, each=[("--class", "ssd"), ("--class", "hdd")])[0]
+    for pool in ("ssd", "hdd"):
+        node.dog("pool", "create", pool, "--class", pool, "--copies", 1)
+    csi = start_controller("-a", cluster.addresses(), "--timeout", TIMEOUT_S)
+    source = csi.create("a", pool="ssd")
+    connect(node, source).pwrite(b"x" * 4096, 0)
+    clone = csi.create("b", source=source, pool="hdd")
+    csi.snapshot("s", clone)  # waits for the move
+    assert [node.dog("vdi", "info", each)["pool"] for each in (source, clone)] == ["ssd", "hdd"]
+    assert "SHARES_OTHER_POOL" not in node.run_dog("--json", "cluster", "check").stdout
+    assert connect(node, clone).pread(4096, 0) == b"x" * 4096
 
 
 def test_a_group_is_deleted_whole_or_not_at_all(cluster, csi):

@@ -5,7 +5,7 @@ import subprocess
 
 from test_docs_markdown import Page, matches
 
-PROGRAMS = ["dog", "sheep", "shepherd", "sheepfs", "storedump", "ecstrip"]
+PROGRAMS = ["dog", "sheep", "shepherd", "sheepfs", "storedump", "ecstrip", "sheepdog-csi"]
 SOURCE_FOLDERS = ["apps", "core", "fuzz", "proptests", "runtime", "scripts", "sim"]
 OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*")
 
