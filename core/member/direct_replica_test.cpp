@@ -81,7 +81,7 @@ TEST_F(Direct, PlantedBugServesAFencedWrite) {
   rules.fences = {{oid, first_round + 1}};
   planted_bug = SimBug::direct_ignores_fences;
   EXPECT_TRUE(serves_overwrite(first_round));
-  planted_bug = SimBug::none;
+  planted_bug = SimBug::count;
 }
 #endif
 
