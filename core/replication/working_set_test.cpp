@@ -52,7 +52,7 @@ class WorkingSet : public ::testing::Test, private OpOwner {
     while (!requests_.empty())
       for (const auto& [node, request] : std::exchange(requests_, {})) reply_to(node, request);
     ASSERT_EQ(context_->ops.size(), 0u);
-    log->trim();
+    log->trim([](Oid) { return false; });
   }
 
   std::unique_ptr<ObjectLog> log;
