@@ -53,6 +53,31 @@ void write_randomly(CountingBench& t, std::uint64_t objects, std::uint64_t write
   }
 }
 
+// The journal takes hundreds of blocks in one drive request, and write-back only one.
+TEST(ExtentCounts, WritersThatOutrunWriteBackNeverStall) {
+  constexpr std::uint64_t objects = objects_per_gb, writes = 100'000, depth = 256;
+  for (const bool thin : {false, true})
+    for (const std::uint64_t journal_mb : {32u, 256u}) {
+      StoreOptions options = drive_of(4 * gb);
+      options.journal_bytes = journal_mb * mb;
+      CountingBench t(options);
+      fill(t, 0, objects, thin ? block : limits::object_size);
+      Random random(1);
+      std::uint64_t steps = 0, silent = 0, longest = 0;
+      for (std::uint64_t sent = 0, done = 0; done < writes && silent < writes; ++steps) {
+        for (; sent < done + depth; ++sent) {
+          const std::uint64_t at = random.below(objects * limits::blocks_per_object);
+          t.write(oid(at / limits::blocks_per_object), at % limits::blocks_per_object * block, block);
+        }
+        const std::size_t replies = t.step();
+        done += replies;
+        longest = std::max(longest, silent = replies > 0 ? 0 : silent + 1);
+      }
+      EXPECT_LE(figure("longest pause, in round trips to the drive", longest, 1), 8);
+      EXPECT_GE(figure("writes per round trip", writes, steps), 0.9 * options.max_apply_ops);
+    }
+}
+
 // Strips are those of 1 MB writes to a 4+2 and to an 8+3 VDI.
 TEST(ExtentCounts, LargeOverwritesAreWrittenOnce) {
   constexpr std::uint64_t writes = 3000;

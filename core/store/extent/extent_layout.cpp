@@ -66,7 +66,8 @@ ExtentLayout::ExtentLayout(Context& context, ObjectCache& cache, JournalWriter& 
       pending_(pending),
       budget_(area_, cache, pending, changes, log_),
       upkeep_(context, area_, cache, changes, metadata_, budget_),
-      read_cache_(context.options.memory_bytes / 3) {}
+      read_cache_(context.options.memory_bytes / 3),
+      write_back_(context, area_, changes, read_cache_) {}
 
 void ExtentLayout::divide_memory(StoreOptions& options) {
   const std::uint64_t objects = options.memory_bytes / 2 / loaded_object_bytes;
@@ -146,6 +147,7 @@ Slice ExtentLayout::peek(const Object& o, extent::Range& range, bool use_cache) 
 
 Admission ExtentLayout::admit(const Object& o, const Op& op, std::size_t blocks) {
   if (blocks > 0 && direct_.bytes() > context_.options.max_dirty_bytes / 3) return Admission::later;
+  if (blocks > 0 && write_back_.is_outrun(journal_.super().capacity)) return Admission::later;
   const Admission admission = budget_.admit(o, op, blocks);
   if (admission == Admission::after_checkpoint && area_.ledger.released_blocks() > 0) checkpoint_due_ = true;
   return admission;

@@ -84,7 +84,7 @@ class ExtentLayout final : public Layout {
   ExtentUpkeep upkeep_;
   DirectWrites direct_{context_, area_, journal_};
   extent::ReadCache read_cache_;
-  ExtentWriteBack write_back_{context_, area_, read_cache_};
+  ExtentWriteBack write_back_;
   std::array<std::optional<extent::Range>, 2> discards_;  // in flight
   bool checkpoint_due_ = false;                           // even if no object has changed
 };

@@ -22,7 +22,16 @@ void ExtentWriteBack::add(Object& o) {
 void ExtentWriteBack::ready() {
   if (--not_ready_ > 0) return;
   std::ranges::sort(pieces_, {}, &Piece::address);
+  bytes_at_start_ = changes_.current_bytes();
   start_writes();
+}
+
+bool ExtentWriteBack::is_outrun(std::uint64_t journal_capacity) const {
+  if (started_ == pieces_.size() || in_flight_ == 0) return false;
+  // Two rounds are in memory at once. A checkpoint is due at half of the journal, and ends within two rounds.
+  const std::uint64_t next_round = std::min(context_.options.max_dirty_bytes / 3, journal_capacity / 6);
+  const std::uint64_t burst = next_round / 8;
+  return changes_.current_bytes() > bytes_at_start_ + burst + (next_round - burst) * started_ / pieces_.size();
 }
 
 void ExtentWriteBack::start_writes() {

@@ -60,12 +60,19 @@ class CountingBench {
   // Advances the clock, and runs until the drive is idle and every call has its reply.
   void run(Time elapsed = 0) {
     if ((now_ += elapsed) >= store_->next_deadline()) store_->tick(now_, fx_);
-    for (store_->flush_batch(now_, fx_); !fx_.disk.empty(); store_->flush_batch(now_, fx_))
-      for (const DiskOp& op : std::exchange(fx_.disk, {})) store_->on_disk(now_, perform(op), fx_);
+    do {
+      step();
+      store_->flush_batch(now_, fx_);
+    } while (!fx_.disk.empty() || !fx_.done.empty());
+    SD_ASSERT(unanswered_ == 0 && fx_.notices.empty(), "no call waits for a timer");
+  }
+  // Completes only the drive operations that are in flight. Returns the number of replies.
+  std::size_t step() {
+    store_->flush_batch(now_, fx_);
+    for (const DiskOp& op : std::exchange(fx_.disk, {})) store_->on_disk(now_, perform(op), fx_);
     for (const StoreDone& done : fx_.done) SD_ASSERT(done.status == Status::ok, "every call succeeds");
-    SD_ASSERT(fx_.done.size() == unanswered_ && fx_.notices.empty(), "no call waits for a timer");
-    fx_.done.clear();
-    unanswered_ = 0;
+    unanswered_ -= fx_.done.size();
+    return std::exchange(fx_.done, {}).size();
   }
   void flush() {
     store_->flush(now_, ticket(), fx_);
