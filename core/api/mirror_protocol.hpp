@@ -38,8 +38,8 @@ struct MirrorSet {
   static void tagged_fields(auto& s, auto& f) { f.at(13)(s.verify_every_s); }
 };
 
-// Takes a snapshot as soon as the previous one is sent. To wait for it, read MirrorEntry::next_serial before this
-// request, and poll until MirrorEntry::serial is at least that.
+// Takes a snapshot as soon as the previous one is sent. To wait for it, read MirrorEntry::wanted_serial after this
+// request, and poll until MirrorEntry::serial is at least that. With release 0.2.0, read `next_serial` before instead.
 struct MirrorSync {
   static constexpr std::uint32_t number = 1401;
   static constexpr bool needs_current_state = true;
@@ -117,12 +117,15 @@ struct MirrorEntry {
   std::uint64_t verified_s = 0;      // when this side last finished comparing all data; 0: never
   std::vector<std::string> damaged;  // VDIs that may have lost blocks on this cluster
   std::vector<std::string> unsent;   // members, or VDIs being received, that the snapshot lacks
+  std::uint64_t wanted_serial = 0;   // of the newest snapshot that was taken or requested
   static void fields(auto& s, auto&& f) {
     f(s.name, s.role, s.state, s.vdis, s.group, s.remote, s.addresses, s.peer_cluster, s.every_s, s.max_lag_s, s.rate,
       s.paused, s.split, s.promotable, s.serial, s.snapshot_s, s.tag, s.next_serial, s.lag_s, s.lagging, s.done_objects,
       s.total_objects, s.transfers, s.changed_bytes, s.sent_bytes, s.error);
   }
-  static void tagged_fields(auto& s, auto& f) { f.at(27)(s.verify_every_s, s.verified_s, s.damaged, s.unsent); }
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(27)(s.verify_every_s, s.verified_s, s.damaged, s.unsent, s.wanted_serial);
+  }
 };
 struct MirrorPage {
   std::vector<MirrorEntry> mirrors;  // by name

@@ -66,6 +66,7 @@ MirrorEntry mirror_status(const cluster::State& state, const cluster::Mirror& mi
   entry.split = mirror.split();
   entry.promotable = mirror.promotable;
   entry.next_serial = mirror.next_serial;
+  entry.wanted_serial = mirror.cut_wanted || mirror.cuts.empty() ? mirror.next_serial : mirror.cuts.back().serial;
   const cluster::MirrorCut* current = find_cut(mirror, mirror.current);
   if (current) {
     entry.serial = current->serial;

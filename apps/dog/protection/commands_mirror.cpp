@@ -134,9 +134,12 @@ void MirrorCommands::remove() {
 // --- Transfers and roles
 
 void MirrorCommands::sync() {
-  const std::uint64_t wanted = read_mirror_expecting(options, client, name, false).next_serial;
+  const std::uint64_t earliest = read_mirror_expecting(options, client, name, false).next_serial;
   client.call(client::MirrorSync{name, restart, verify});
-  if (no_wait) return report(read_mirror(client, name), fmt::format("Requested a transfer of mirror '{}'.", name));
+  const MirrorEntry requested = read_mirror(client, name);
+  if (no_wait) return report(requested, fmt::format("Requested a transfer of mirror '{}'.", name));
+  // A scheduled snapshot may have taken the earliest serial just before the request.
+  const std::uint64_t wanted = std::max(earliest, requested.wanted_serial);
   const MirrorEntry mirror = await_mirror(options, client, name, "Transfers continue once the cause is fixed",
                                           [&](const MirrorEntry& now) { return now.serial >= wanted; });
   report(mirror,
@@ -156,13 +159,13 @@ void MirrorCommands::demote() {
   expect_unused_vdis(before);
   warn_of_local_settings(client, before.vdis);
   client.call(client::MirrorDemote{name, false, verify});
-  if (no_wait)
-    return report(read_mirror(client, name), fmt::format("Demoting mirror '{}'. Its VDIs are read-only.", name));
+  const MirrorEntry requested = read_mirror(client, name);
+  if (no_wait) return report(requested, fmt::format("Demoting mirror '{}'. Its VDIs are read-only.", name));
   const MirrorEntry mirror =
       await_mirror(options, client, name,
                    "The VDIs stay read-only. Repeat the command to wait, or cancel with `dog mirror promote --force`",
                    [](const MirrorEntry& now) { return now.role != "demoting"; });
-  if (mirror.role != "secondary" || mirror.transfers == before.transfers)
+  if (mirror.role != "secondary" || mirror.transfers == before.transfers || mirror.serial < requested.wanted_serial)
     throw CommandError(exit_code::failed, "another command has cancelled the demotion; see `dog mirror status`");
   report(mirror,
          fmt::format("Demoted mirror '{}'. Its VDIs are read-only, and the other cluster has all writes.", name),

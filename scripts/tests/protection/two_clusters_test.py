@@ -3,9 +3,11 @@ import json
 import os
 import re
 import subprocess
+from contextlib import closing
 
 import pytest
 
+from interrupter import Interrupter
 from local_cluster import BINARIES, ROOT, TIMEOUT_S, Node, wait_until
 from ports import HOST
 
@@ -68,6 +70,17 @@ def damage(node):
 
 def codes(node):
     return {each["code"] for each in json.loads(node.run_dog("--json", "cluster", "check").stdout)["findings"]}
+
+
+@pytest.mark.parametrize("step", [1, 2, 3])
+def test_sync_waits_for_its_own_transfer_when_another_comes_between_its_requests(cluster, step):
+    east, west = start(cluster)
+    fill(east, "v")
+    mirror(east, west, "v")
+    with closing(Interrupter(east)) as proxy:
+        proxy.countdown, proxy.interrupt = step, lambda: east.dog("mirror", "sync", "m")
+        result = Node(east.directory, proxy.port, 0, []).dog("mirror", "sync", "m", "--verify")
+    assert result["state"] == "idle" and result["verified_time"]
 
 
 @pytest.mark.parametrize("noticed_by", ["read", "check", "verification", "switch-over"])
