@@ -18,6 +18,8 @@ std::size_t answer_size(const SdRequest& request, const cluster::State& state) {
     return limits::object_size;  // what it reads
   if (request.is<MirrorRead>()) return limits::piece_size;
   if (request.is<ReadVdis>()) return (std::size_t{max_vid} + 1) / 8;
+  if (const auto* range = request.get_if<VdiRange>())
+    return 512 * std::min({std::size_t{range->most}, max_listed_vdis, state.vdis.size()});
   if (const auto* list = request.get_if<VdiList>(); list && list->name.empty()) {
     const std::size_t rest_of_entry = list->with_status ? 256 : 128;  // numbers, addresses and pools
     std::size_t bytes = 0, entries = 0;

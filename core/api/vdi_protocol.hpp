@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <vector>
+#include "core/api/lock_protocol.hpp"
 #include "core/api/protection_protocol.hpp"
 #include "core/cluster/vdi_properties.hpp"
 
@@ -18,6 +19,16 @@ struct VdiList {                                      // -> Data(VdiPage)
   std::string tag = {};         // only the snapshots with this tag, unless empty
   static void fields(auto& s, auto&& f) { f(s.first_vid, s.name); }
   static void tagged_fields(auto& s, auto& f) { f.at(3)(s.with_status, s.tag); }
+};
+// Lists in the order of names, which, unlike numbers, stay the same when a snapshot is taken between two pages.
+// -> Data(VdiPage), with the status. Its `next_vid` is 0 on the last page.
+struct VdiRange {
+  static constexpr std::uint32_t number = 1662;
+  static constexpr bool needs_current_state = true, observes = true;
+  bool snapshots = false;  // instead of VDIs
+  std::string prefix = {}, after = {};
+  std::uint32_t most = max_listed_vdis;  // and no more than that
+  static void fields(auto& s, auto&& f) { f(s.snapshots, s.prefix, s.after, s.most); }
 };
 struct VdiCreate {  // -> Vdi
   static constexpr std::uint32_t number = 1007;
@@ -180,10 +191,11 @@ struct DegradedVdi {
 // What only a VdiList with `with_status` tells.
 struct VdiStatus {
   VdiDetailsEntry details = {};
-  std::string pinned_to = {};                // the address of a node; or empty
-  std::optional<EntryRedundancy> weak = {};  // see WeakVdis
-  std::optional<DegradedVdi> degraded = {};  // its cause is an index into VdiPage::causes
-  static void fields(auto& s, auto&& f) { f(s.details, s.pinned_to, s.weak, s.degraded); }
+  std::string pinned_to = {};                      // the address of a node; or empty
+  std::optional<EntryRedundancy> weak = {};        // see WeakVdis
+  std::optional<DegradedVdi> degraded = {};        // its cause is an index into VdiPage::causes
+  std::vector<RegistrationEntry> registered = {};  // only for VdiRange
+  static void fields(auto& s, auto&& f) { f(s.details, s.pinned_to, s.weak, s.degraded, s.registered); }
 };
 struct VdiEntry {
   std::uint32_t vid = 0;

@@ -36,14 +36,13 @@ class AncestorFold {
   std::map<Vid, Value> passed_on_;
 };
 
-// What `finder` finds of the entries from `first` to `last` that are neither hidden nor deleted; at most `most`.
+// What `finder` finds of the entries from `first` on that are neither hidden nor deleted; at most `most`.
 template <typename Value>
 std::map<Vid, Value> find_entries(const State& state, const std::function<std::optional<Value>(const Vdi&)>& finder,
-                                  Vid first, Vid last, std::size_t most) {
+                                  Vid first, std::size_t most) {
   std::map<Vid, Value> found;
   if (!finder) return found;
-  for (auto at = state.vdis.lower_bound(first); at != state.vdis.end() && at->first <= last && found.size() < most;
-       ++at)
+  for (auto at = state.vdis.lower_bound(first); at != state.vdis.end() && found.size() < most; ++at)
     if (at->second.is_disk() || at->second.is_snapshot())
       if (const auto value = finder(at->second)) found.emplace_hint(found.end(), at->first, *value);
   return found;

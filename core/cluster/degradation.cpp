@@ -225,8 +225,8 @@ ShortfallFinder shortfall_finder(const State& state, Horizon horizon) {
   return shortfalls.are_possible() ? ShortfallFinder(std::move(shortfalls)) : nullptr;
 }
 
-std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first, Vid last, std::size_t most) {
-  return find_entries(state, shortfall_finder(state, horizon), first, last, most);
+std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first, std::size_t most) {
+  return find_entries(state, shortfall_finder(state, horizon), first, most);
 }
 
 std::size_t usable_zones(const State& state, const Pool& pool) {

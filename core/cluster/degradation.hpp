@@ -33,9 +33,8 @@ enum class Horizon : std::uint8_t {
 // own. A finder visits each ancestor once. It is empty if no entry can be degraded.
 using ShortfallFinder = std::function<std::optional<Shortfall>(const Vdi&)>;
 ShortfallFinder shortfall_finder(const State& state, Horizon horizon);
-// Those from `first` to `last`, at most `most` of them.
-std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first = 0, Vid last = max_vid,
-                                       std::size_t most = SIZE_MAX);
+// Those from `first` on, at most `most` of them.
+std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first = 0, std::size_t most = SIZE_MAX);
 
 // Failure domains with a storage node that is running and is not being drained.
 std::size_t usable_zones(const State& state, const Pool& pool);

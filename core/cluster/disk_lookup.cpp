@@ -30,6 +30,7 @@ bool DiskLookup::add(const Vdi& vdi) {
     if (vdi.unflushed) unflushed.insert(vdi.vid);
     if (vdi.hidden) hidden.insert(vdi.vid);
     if (vdi.hidden) return true;
+    tags.emplace(std::hash<std::string>()(vdi.tag), vdi.vid);
     const bool is_new = snapshots.emplace(vdi.full_name(), vdi.vid).second;
     if (is_new) add_to_sums(pools, vdi, 1);
     return is_new;
@@ -53,6 +54,7 @@ void DiskLookup::remove(const Vdi& vdi) {
   unsealed.erase(vdi.vid);
   unflushed.erase(vdi.vid);
   hidden.erase(vdi.vid);
+  tags.erase({std::hash<std::string>()(vdi.tag), vdi.vid});
   if (vdi.is_snapshot() && snapshots.erase(vdi.full_name()) > 0) add_to_sums(pools, vdi, -1);
   if (const auto at = known.find(vdi.known_as); at != known.end() && at->second == vdi.vid) known.erase(at);
   if (!vdi.is_disk() || live.erase(vdi.name) == 0) return;

@@ -24,6 +24,7 @@ struct DiskLookup {
   std::map<std::string, Vid, std::less<>> live;       // disks, by name
   std::map<std::string, Vid, std::less<>> snapshots;  // by "NAME@TAG"
   std::map<std::uint64_t, Vid> known;                 // both, by Vdi::known_as
+  std::set<std::pair<std::size_t, Vid>> tags;         // snapshots, by std::hash of their tag
   std::set<std::pair<Vid, Vid>> children;             // parent, child
   std::set<Vid> converting, unsealed, unflushed, hidden, locked, deleting;
   std::set<std::pair<std::uint32_t, Vid>> kinds;      // by pool, redundancy and floor: see State::kinds

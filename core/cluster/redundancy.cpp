@@ -40,8 +40,8 @@ WeaknessFinder weakness_finder(const State& state) {
   };
 }
 
-std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first, Vid last, std::size_t most) {
-  return find_entries(state, weakness_finder(state), first, last, most);
+std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first, std::size_t most) {
+  return find_entries(state, weakness_finder(state), first, most);
 }
 
 Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter, const Pool* pool) {

@@ -21,8 +21,8 @@ Redundancy effective_redundancy(const State& state, const Vdi& vdi);
 // empty if no entry can be weak.
 using WeaknessFinder = std::function<std::optional<Redundancy>(const Vdi&)>;
 WeaknessFinder weakness_finder(const State& state);
-// The weak VDIs and snapshots from `first` to `last`, at most `most` of them.
-std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first = 0, Vid last = max_vid, std::size_t most = SIZE_MAX);
+// The weak VDIs and snapshots from `first` on, at most `most` of them.
+std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first = 0, std::size_t most = SIZE_MAX);
 
 // The entry that is the VDI when its conversion, if any, has ended.
 inline const Vdi& final_entry(const State& state, const Vdi& vdi) {

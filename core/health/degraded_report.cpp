@@ -62,13 +62,17 @@ std::string degraded_until_recovered(const DegradedGroup& group) {
   return group.empty() ? "" : ". Degraded until recovered, at worst: " + group.names().text();
 }
 
-DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader, Vid last_vid) {
+DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader) {
+  return degraded_page(state, cluster::degraded_vdis(state, Horizon::now, first_vid, max_listed_vdis + 1), has_leader);
+}
+
+DegradedVdiPage degraded_page(const cluster::State& state, const std::map<Vid, cluster::Shortfall>& degraded,
+                              bool has_leader) {
   DegradedVdiPage page;
   page.current = has_leader;
   page.recovering = state.formatted && state.epochs.size() > 1;
-  const auto degraded = cluster::degraded_vdis(state, Horizon::now, first_vid, last_vid, max_listed_vdis + 1);
   std::map<std::tuple<cluster::PoolId, std::uint8_t, std::uint8_t>, std::uint32_t> cause_of;  // by pool and redundancy
-  auto at = degraded.lower_bound(first_vid);
+  auto at = degraded.begin();
   for (; at != degraded.end() && page.vdis.size() < max_listed_vdis; ++at) {
     const Redundancy wanted = at->second.wanted;
     const auto [cause, is_new] = cause_of.try_emplace({at->second.pool, wanted.data, wanted.parity},

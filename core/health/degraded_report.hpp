@@ -14,8 +14,10 @@ std::vector<Finding> degradation_findings(const cluster::State& state, const Vdi
 // A sentence that names the VDIs whose copies recovery has yet to restore; empty if there are none.
 std::string degraded_until_recovered(const DegradedGroup& group);
 // The reply to DegradedVdis.
-DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader,
-                              Vid last_vid = max_vid);
+DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader);
+// Likewise, of these entries.
+DegradedVdiPage degraded_page(const cluster::State& state, const std::map<Vid, cluster::Shortfall>& degraded,
+                              bool has_leader);
 
 inline cluster::Shortfall shortfall_of(const DegradedVdi& vdi) {
   return {redundancy_of(vdi.copies, vdi.policy), vdi.available};

@@ -104,13 +104,15 @@ v1::SnapshotResponse get_snapshot(const ClusterAccess& cluster, const v1::Snapsh
 }
 
 v1::SnapshotList list_snapshots(const ClusterAccess& cluster, const v1::ListRequest& request) {
-  if (!request.snapshot_id().empty() && !is_snapshot_id(request.snapshot_id())) return {};
-  const std::string& source = request.source_volume_id();
+  const std::string &id = request.snapshot_id(), &source = request.source_volume_id();
+  if ((!id.empty() && !is_snapshot_id(id)) || (!source.empty() && !is_volume_id(source))) return {};
   const auto listed = [&](const client::VdiEntry& each) {
-    return is_snapshot_id(each.name) && each.ready && (source.empty() || volume_of(each.name) == source);
+    return is_snapshot_id(each.name) && each.ready && (id.empty() || each.name == id) &&
+           (source.empty() || volume_of(each.name) == source);
   };
   Session session(cluster);
-  return list_page<v1::SnapshotList>(session, request, listed, describe_snapshot);
+  const client::VdiRange range{.snapshots = true, .prefix = id.empty() && !source.empty() ? source + "@" : id};
+  return list_page<v1::SnapshotList>(session, request, range, listed, describe_snapshot);
 }
 
 void delete_snapshot(const ClusterAccess& cluster, const v1::SnapshotRequest& request) {

@@ -69,6 +69,7 @@ void detach_volume(const ClusterAccess& cluster, const v1::DetachRequest& reques
     if (is_node_id(holder)) session.call(client::VdiUnregisterHolder{volume, holder}, {client::SdError::no_vdi});
   };
   if (!node.empty()) return unregister(node);
+  unregister(std::string(node_prefix) + "any");  // cancels the registrations in flight
   if (session.find(volume))
     for (const auto& each : session.registrations(volume)) unregister(each.holder);
 }
@@ -103,17 +104,12 @@ v1::HealthResponse get_volume_health(const ClusterAccess& cluster, const v1::Vol
 
 v1::VolumeList list_volumes(const ClusterAccess& cluster, const v1::ListRequest& request) {
   Session session(cluster);
-  std::map<std::string, std::vector<client::RegistrationEntry>> holders;
-  for (auto& page : session.pages<client::HolderPage>(client::VdiHolders{}))
-    for (auto& entry : page.entries)
-      if (std::ranges::any_of(entry.registered, is_node_id, &client::RegistrationEntry::holder))
-        holders[entry.vdi] = std::move(entry.registered);
-  const auto listed = [&](const client::VdiEntry& vdi) {
-    return holders.contains(vdi.name) ||
-           (!vdi.snapshot && vdi.name.starts_with(own_prefix) && !vdi.name.contains(draft_mark));
+  const auto listed = [](const client::VdiEntry& vdi) {
+    return std::ranges::any_of(vdi.status.registered, is_node_id, &client::RegistrationEntry::holder) ||
+           (vdi.name.starts_with(own_prefix) && !vdi.name.contains(draft_mark));
   };
-  return list_page<v1::VolumeList>(session, request, listed,
-                                   [&](const auto& vdi) { return describe_volume(vdi, holders[vdi.name]); });
+  return list_page<v1::VolumeList>(session, request, {}, listed,
+                                   [](const auto& vdi) { return describe_volume(vdi, vdi.status.registered); });
 }
 
 }  // namespace sd::csi

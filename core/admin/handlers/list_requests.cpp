@@ -8,6 +8,29 @@
 
 namespace sd::client {
 
+static VdiEntry listed_entry(const cluster::State& state, const cluster::Vdi& vdi) {
+  const cluster::Member* owner = state.member(vdi.owner);
+  const std::string address = owner ? to_string(owner->address) : std::string();
+  VdiEntry entry{vdi.vid, vdi.full_name(), vdi.size, vdi.copies, vdi.policy, vdi.owner, address, vdi.deleting};
+  if (const cluster::Vdi* next = vdi.successor != 0 ? state.find(vdi.successor) : nullptr) {
+    entry.next_copies = next->copies;
+    entry.next_policy = next->policy;
+    entry.moved = vdi.moved;
+    entry.returning = vdi.returning;
+    entry.objects = vdi.objects();
+  }
+  entry.snapshot = vdi.frozen != 0;
+  entry.taken = vdi.known_as;
+  entry.ready = !entry.snapshot || vdi.sealed;
+  if (vdi.lock.held()) {
+    const cluster::Member* holder = state.member(vdi.lock.node);
+    entry.lock = vdi.lock.since();
+    entry.lock_address = holder ? to_string(holder->address) : std::string();
+    entry.lock_client = vdi.lock.node == 0 ? 0 : vdi.lock.attachment;
+  }
+  return entry;
+}
+
 // Finding the shared pool walks the ancestors, so a list leaves it out for snapshots.
 static VdiDetailsEntry details_of(const cluster::State& state, const cluster::Vdi& vdi, bool by_name) {
   const cluster::PoolId next = vdi.successor != 0 ? state.find(vdi.successor)->pool : vdi.pool;
@@ -29,9 +52,13 @@ static VdiDetailsEntry details_of(const cluster::State& state, const cluster::Vd
 void ListRequests::add_status(VdiPage& page, bool by_name) {
   if (page.vdis.empty()) return;
   const cluster::State& state = call_.backend.state();
-  const Vid first = page.vdis.front().vid, last = page.vdis.back().vid;
-  const auto weak = cluster::weak_vdis(state, first, last);
-  DegradedVdiPage health = degraded_page(state, first, call_.backend.status().leader_id != 0, last);
+  const auto weakness = cluster::weakness_finder(state);
+  std::map<Vid, cluster::Shortfall> shortfalls;
+  if (const auto shortfall = cluster::shortfall_finder(state, cluster::Horizon::now))
+    for (const VdiEntry& entry : page.vdis)
+      if (const auto found = entry.deleting ? std::nullopt : shortfall(*state.find(entry.vid)))
+        shortfalls.emplace(entry.vid, *found);
+  DegradedVdiPage health = degraded_page(state, shortfalls, call_.backend.status().leader_id != 0);
   page.causes = std::move(health.causes);
   page.current = health.current;
   page.recovering = health.recovering;
@@ -41,8 +68,8 @@ void ListRequests::add_status(VdiPage& page, bool by_name) {
     entry.status.details = details_of(state, vdi, by_name);
     if (const cluster::Pin* pin = pin_of(state, vdi))
       entry.status.pinned_to = to_string(state.member(pin->node)->address);
-    if (const auto at = weak.find(vdi.vid); at != weak.end())
-      entry.status.weak = {vdi.vid, at->second.size(), at->second.policy()};
+    if (const auto weak = weakness ? weakness(vdi) : std::nullopt)
+      entry.status.weak = {vdi.vid, weak->size(), weak->policy()};
     const auto degraded = std::ranges::lower_bound(health.vdis, vdi.vid, {}, &DegradedVdi::vid);
     if (degraded != health.vdis.end() && degraded->vid == vdi.vid) entry.status.degraded = *degraded;
   }
@@ -53,41 +80,46 @@ void ListRequests::on(VdiList& request) {
   if (!state.formatted && !call_.usable()) return;
   VdiPage page;
   const auto add = [&](const cluster::Vdi& vdi) {
-    const cluster::Member* owner = state.member(vdi.owner);
-    const std::string address = owner ? to_string(owner->address) : std::string();
-    VdiEntry entry{vdi.vid, vdi.full_name(), vdi.size, vdi.copies, vdi.policy, vdi.owner, address, vdi.deleting};
-    if (const cluster::Vdi* next = vdi.successor != 0 ? state.find(vdi.successor) : nullptr) {
-      entry.next_copies = next->copies;
-      entry.next_policy = next->policy;
-      entry.moved = vdi.moved;
-      entry.returning = vdi.returning;
-      entry.objects = vdi.objects();
-    }
-    entry.snapshot = vdi.frozen != 0;
-    entry.taken = vdi.known_as;
-    entry.ready = !entry.snapshot || vdi.sealed;
-    if (vdi.lock.held()) {
-      const cluster::Member* holder = state.member(vdi.lock.node);
-      entry.lock = vdi.lock.since();
-      entry.lock_address = holder ? to_string(holder->address) : std::string();
-      entry.lock_client = vdi.lock.node == 0 ? 0 : vdi.lock.attachment;
-    }
-    page.vdis.push_back(std::move(entry));
+    if (page.vdis.size() == max_listed_vdis)
+      page.next_vid = vdi.vid;
+    else
+      page.vdis.push_back(listed_entry(state, vdi));
   };
   if (!request.name.empty()) {
     if (const cluster::Vdi* vdi = state.find(std::string_view(request.name)); vdi && vdi->vid >= request.first_vid)
       add(*vdi);
+  } else if (!request.tag.empty()) {
+    const std::size_t hash = std::hash<std::string>()(request.tag);
+    const auto& tags = state.lookup.tags;
+    for (auto at = tags.lower_bound({hash, request.first_vid});
+         at != tags.end() && at->first == hash && page.next_vid == 0; ++at)
+      if (const cluster::Vdi& vdi = *state.find(at->second); vdi.tag == request.tag) add(vdi);
   } else {
-    for (auto at = state.vdis.lower_bound(request.first_vid); at != state.vdis.end(); ++at) {
-      if (page.vdis.size() == max_listed_vdis) {
-        page.next_vid = at->first;
-        break;
-      }
-      if (!request.tag.empty() && at->second.tag != request.tag) continue;
+    for (auto at = state.vdis.lower_bound(request.first_vid); at != state.vdis.end() && page.next_vid == 0; ++at)
       if (at->second.predecessor == 0 && !at->second.hidden) add(at->second);
-    }
   }
   if (request.with_status) add_status(page, !request.name.empty());
+  call_.report(page);
+}
+
+void ListRequests::on(VdiRange& request) {
+  const cluster::State& state = call_.backend.state();
+  if (!state.formatted && !call_.usable()) return;
+  const auto& names = request.snapshots ? state.snapshots() : state.live_disks();
+  VdiPage page;
+  auto at = request.after < request.prefix ? names.lower_bound(request.prefix) : names.upper_bound(request.after);
+  for (std::size_t holders = 0; at != names.end() && at->first.starts_with(request.prefix); ++at) {
+    if (page.vdis.size() == request.most || page.vdis.size() + holders >= max_listed_vdis) {
+      page.next_vid = at->second;
+      break;
+    }
+    const cluster::Vdi& vdi = *state.find(at->second);
+    auto& registered = page.vdis.emplace_back(listed_entry(state, vdi)).status.registered;
+    for (const cluster::Registration& each : state.holders_of(vdi).registered)
+      registered.push_back({each.holder, each.group, each.id});
+    holders += registered.size();
+  }
+  add_status(page, false);
   call_.report(page);
 }
 
@@ -142,7 +174,7 @@ void ListRequests::on(VdiPins& request) {
 void ListRequests::on(WeakVdis& request) {
   const cluster::State& state = call_.backend.state();
   if (!state.formatted && !call_.usable()) return;
-  const auto weak = cluster::weak_vdis(state, request.first_vid, max_vid, max_listed_vdis + 1);
+  const auto weak = cluster::weak_vdis(state, request.first_vid, max_listed_vdis + 1);
   WeakVdiPage page;
   auto at = weak.lower_bound(request.first_vid);
   for (; at != weak.end() && page.vdis.size() < max_listed_vdis; ++at)

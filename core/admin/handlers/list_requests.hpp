@@ -9,6 +9,7 @@ class ListRequests {
   explicit ListRequests(Call& call) : call_(call) {}
 
   void on(VdiList& request);
+  void on(VdiRange& request);
   void on(VdiTree& request);
   // Each of these gives one part of VdiStatus.
   void on(VdiDetails& request);

@@ -1,17 +1,16 @@
 """The CSI controller against real nodes."""
 import itertools
 import signal
-import socket
-import struct
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 
 import nbd
 import pytest
 
 from csi_plugin import MIB, Controller, Refused, capability
+from interrupter import Interrupter
 from local_cluster import BINARIES, TIMEOUT_S, wait_until
 from ports import HOST
 
@@ -176,42 +175,33 @@ def test_detaching_fences_exactly_that_node(cluster, csi):
     assert (lock["registered"], lock["fenced"]) == (["ha~c"], [])
 
 
-class Interrupter:
-    """A proxy for a node's client port. In place of the reply number `countdown`, it calls `interrupt`."""
-
-    def __init__(self, node):
-        self.node, self.countdown, self.interrupt = node, 0, None
-        self.listener = socket.create_server((HOST, 0))
-        self.address = f"{HOST}:{self.listener.getsockname()[1]}"
-        threading.Thread(target=self.serve, daemon=True).start()
-
-    def serve(self):
-        with suppress(OSError):
-            while True:
-                with self.listener.accept()[0] as client, socket.create_connection((HOST, self.node.port)) as node:
-                    while request := self.frame(client):
-                        node.sendall(request)
-                        reply = self.frame(node)
-                        self.countdown -= 1
-                        if self.countdown == 0:
-                            self.interrupt()
-                            break
-                        client.sendall(reply)
-
-    @staticmethod
-    def frame(connection):
-        head = connection.recv(4, socket.MSG_WAITALL)
-        return head and head + connection.recv(struct.unpack(">I", head)[0], socket.MSG_WAITALL)
-
-    def close(self):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
+def test_a_page_costs_only_its_entries_and_snapshots_hide_no_volume(cluster, start_controller):
+    node = cluster.start(1, *LIGHT)[0]
+    with closing(Interrupter(node)) as proxy:
+        csi = start_controller("-a", proxy.address)
+        made = [csi.create(f"v{number:02}") for number in range(60)]
+        for number in range(20):
+            node.dog("vdi", "create", f"another{number}", "1M")
+        proxy.reply_bytes = 0
+        assert len(csi.ListVolumes().entries) == 60
+        whole, listed, token = proxy.reply_bytes, [], ""
+        proxy.reply_bytes = 0
+        while token or not listed:
+            page = csi.ListVolumes(max_entries=10, starting_token=token)
+            listed += [entry.volume.volume_id for entry in page.entries]
+            token = page.next_token
+            for volume in (made[0], made[-1]):
+                node.dog("vdi", "snapshot", volume, "-s", f"s{len(listed)}")
+        assert listed == made
+        assert proxy.reply_bytes < 2 * whole
+        assert len(csi.ListSnapshots(source_volume_id=made[0]).entries) == 6
+        assert not csi.ListSnapshots(snapshot_id=f"{made[0]}@s1").entries
 
 
 @pytest.mark.parametrize("killed", [True, False], ids=["killed", "reply-lost"])
 def test_every_call_survives_an_interruption_after_each_of_its_requests(cluster, start_controller, killed):
     node = cluster.start(3, *LIGHT)[0]
-    with closing(Interrupter(node)) as proxy:
+    with closing(Interrupter(node, drops_reply=True)) as proxy:
         csi = start_controller("-a", proxy.address)
         proxy.interrupt = (lambda: (csi.close(), csi.start())) if killed else lambda: None
 
