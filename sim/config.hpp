@@ -157,6 +157,7 @@ struct Config {
   bool snapshots = false;        // somebody takes snapshots and clones of the guests' disks
   bool chains = false;           // ... keeps several, deletes them in any order, and flattens VDIs
   bool holders = false;          // the guests of a VDI take turns as its VM, with named holders (ha_manager.hpp)
+  bool registers = false;        // those are registered holders
   bool persists = false;         // a fault lasts, and guests must be served meanwhile (endurance.hpp)
   std::uint32_t min_copies = 0;  // the cluster's floor on redundancy
   bool moves = false;            // VDIs follow their guests within a second, and an operator pins them (vdi_mover.hpp)

@@ -72,6 +72,7 @@ enum class Site : std::uint8_t {
   ranges,
   cancels,
   shards,
+  registers,
   count
 };
 

@@ -248,6 +248,8 @@ std::vector<Feature> make_rows() { return {
    .setup = [](FeatureDraw& d) { if (d.config.data_strips > 1) d.config.faults = bit(FaultClass::block_rot); }},
   {.name = "shards", .odds = one_in(Site::shards, 2), .is_on = [](const Config& c) { return c.shards > 1; },
    .setup = [](FeatureDraw& d) { d.config.shards = 2 + d.below(Site::shards, 3); }},
+  {.name = "registers", .odds = one_in(Site::registers, 2),
+   .needs = [](const Config& c) { return c.holders; }, .excludes = "vhost", .flag = &Config::registers},
   // Faults outlast every timeout of the product, and the default grace time of ten minutes.
   {.odds = one_in(Site::long_run, 100), .needs = has_faults, .avoids = "OWN_PLAN snapshots operates pools checks",
    .setup = [](FeatureDraw& d) { d.config.chaos = seconds(1500);

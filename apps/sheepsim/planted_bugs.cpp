@@ -180,6 +180,7 @@ const RareBug rare_bugs[] = {
     {SimBug::vhost_stop_before_replay, {"vhost=1"}},
     {SimBug::vhost_overlapping_writes, {"vhost=1"}},
     {SimBug::vhost_stop_leaves_requests, {"vhost=1"}},
+    {SimBug::register_after_unregister, {"upgrade=0", "vhost=0", "holders=1", "registers=1"}},
     {SimBug::stale_exports, {"operates=1"}},
     {SimBug::one_incarnation_for_all,
      {"nodes=5", "gateways=0", "witnesses=0", "ops=10", "faults=kill,power_all", "fault_gap=100000000",

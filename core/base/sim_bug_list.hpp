@@ -172,6 +172,7 @@
   X(adopt_at_leader, "the leader adopts all VDIs of a node that is down")                                             \
   X(unregistered_holder_writes, "a holder writes on after its registration was removed, while others remain")         \
   X(unregister_without_barrier, "an owner takes a write that was forwarded before its holder was unregistered")       \
+  X(register_after_unregister, "a delayed registration takes effect after its holder was unregistered")               \
   X(forget_fenced_holder, "a holder whose lock was broken may attach again")                                          \
   X(reconnect_without_barrier, "a write of a holder's lost connection may land after the holder has reconnected")     \
   X(vhost_untracked, "vhost-user requests in flight are not recorded")                                                \

@@ -160,25 +160,45 @@ class Registered : public HeldState {
     run(RaiseLevel{registrations_level});
   }
   Status add(const std::string& holder, const std::string& group = {}) {
-    return run(RegisterHolder{a().disk(), {holder, group}});
+    return run(RegisterHolder{a().disk(), {holder, group}, state.applied});
   }
 };
+
+TEST_F(Registered, DelayedRegistrationDoesNotUndoALaterRemoval) {
+  for (const bool shared : {false, true})
+    for (const bool retried : {false, true}) {
+      if (shared) add("m~b", "g");
+      const RegisterHolder delayed{a().disk(), {"m~a", "g"}, state.applied};
+      if (retried) add("m~a", "g");
+      EXPECT_EQ(run(UnregisterHolder{a().disk(), "m~a", state.applied}), Status::ok);
+      EXPECT_EQ(run(delayed), Status::stale);
+      EXPECT_EQ(holders().current, shared ? "m~b" : "");
+    }
+}
+
+TEST_F(Registered, RemovalLeavesOtherKindsOfLockAlone) {
+  ASSERT_EQ(attach("vm", 1), Status::ok);
+  const DiskLock before = a().lock;
+  EXPECT_EQ(run(UnregisterHolder{a().disk(), "m~a", state.applied}), Status::ok);
+  EXPECT_EQ(a().lock, before);
+}
 
 TEST_F(Registered, HolderKeepsTheLockWithoutConnectionsAndLeavesNoRecord) {
   for (const char* name : {"a", "~a", "m~", "m~a~b"}) EXPECT_EQ(add(name), Status::invalid);
   EXPECT_EQ(attach("m~a", 1), Status::forbidden);
   ASSERT_EQ(add("m~a"), Status::ok);
-  const UnregisterHolder remove{a().disk(), state.applied};
+  const UnregisterHolder remove{a().disk(), "m~a", state.applied};
   EXPECT_EQ(add("m~a"), Status::ok);
   EXPECT_EQ(add("m~a", "g"), Status::exists);
   ASSERT_EQ(attach("m~a", 1), Status::ok);
   EXPECT_EQ(detach(1, How::orderly), Status::ok);
   EXPECT_EQ(add("m~b"), Status::locked);
   EXPECT_EQ(attach("vm", 1), Status::locked);
-  EXPECT_EQ(run(remove), Status::ok);
+  EXPECT_EQ(run(remove), Status::stale) << "it was registered again since";
+  EXPECT_EQ(run(UnregisterHolder{a().disk(), "m~a", state.applied}), Status::ok);
   EXPECT_TRUE(state.holders.empty());
   ASSERT_EQ(add("m~a"), Status::ok);
-  EXPECT_EQ(run(remove), Status::ok);
+  EXPECT_EQ(run(remove), Status::stale);
   EXPECT_TRUE(a().lock.held()) << "after a duplicate";
   EXPECT_EQ(unlock(), Status::ok);
   EXPECT_TRUE(state.holders.empty());
@@ -193,7 +213,7 @@ TEST_F(Registered, GroupIsBoundedAndStored) {
   std::string bytes;
   state.encode(bytes);
   state = State::decode(bytes).value();
-  EXPECT_EQ(run(UnregisterHolder{a().disk(), holders().registration("m~0")->id}), Status::ok);
+  EXPECT_EQ(run(UnregisterHolder{a().disk(), "m~0", state.applied}), Status::ok);
   EXPECT_EQ(holders().connections, (std::vector<HolderConnection>{{2, 1, 7}}));
   EXPECT_EQ(transfer("vm"), Status::ok);
   EXPECT_EQ(attach("m~2", 3), Status::forbidden);

@@ -8,6 +8,8 @@
 // - The lock lasts from the first registration until the last one is removed, or an operator breaks it.
 // - A client's requests carry the ID of its registration, which its gateway checks. Removing a registration raises
 //   DiskLock::index, so the owner makes every gateway check again.
+// - A command can reach the log long after its client has timed out and decided otherwise. So each has `seen`, the log
+//   index that its proposer had applied, and fails with `stale` if it might undo a later command.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -28,27 +30,34 @@ bool needs_registration(std::string_view holder);
 
 struct Registration {
   std::string holder;
-  std::string group = {};  // holders of one group share the lock; empty: it is exclusive
-  std::uint64_t id = 0;    // the log index at which it was made
+  std::string group = {};     // holders of one group share the lock; empty: it is exclusive
+  std::uint64_t id = 0;       // the log index at which it was made
+  std::uint64_t renewed = 0;  // and at which it was last asked for
   static void fields(auto& r, auto& f) {
     f.text(r.holder, max_holder_name);
     f.text(r.group, max_holder_name);
-    f(r.id);
+    f(r.id, r.renewed);
   }
 };
 
-// Repeating it changes nothing. Fails with `exists` if the holder is in another group, and with `locked` if anybody
+// Repeating it keeps the ID. Fails with `exists` if the holder is in another group, and with `locked` if anybody
 // outside the group has the lock.
 struct RegisterHolder {
   DiskId vdi;
   Registration registration;
-  static void fields(auto& c, auto& f) { f(c.vdi, c.registration); }
+  std::uint64_t seen = 0;
+  static void fields(auto& c, auto& f) { f(c.vdi, c.registration, c.seen); }
 };
-// Fences the holder. It succeeds if the registration is gone already.
+// Fences the holder. If it is not registered, this still succeeds, and cancels any registration in flight.
 struct UnregisterHolder {
   DiskId vdi;
-  std::uint64_t id = 0;
-  static void fields(auto& c, auto& f) { f(c.vdi, c.id); }
+  std::string holder;
+  std::uint64_t seen = 0;
+  static void fields(auto& c, auto& f) {
+    f(c.vdi);
+    f.text(c.holder, max_holder_name);
+    f(c.seen);
+  }
 };
 
 Objection objection(const State& state, const RegisterHolder& add);

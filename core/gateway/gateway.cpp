@@ -135,7 +135,9 @@ Status Gateway::judge_lock(Pending& p, const cluster::Vdi& vdi) const {
   };
   if (exclusive ? !has_lock() : writes && lock.held()) return Status::locked;
   // It may be late: its client may be gone since, and others have had the disk.
-  if (p.from != 0 && writes && p.lock_index < lock.index) return Status::stale;
+  // Or its gateway does not know yet that the holder was unregistered.
+  if (p.from != 0 && p.lock_index < lock.index && (writes || (exclusive && !state_.holders_of(vdi).registered.empty())))
+    return Status::stale;
   p.lock_index = lock.index;
   return Status::ok;
 }

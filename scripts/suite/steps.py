@@ -37,6 +37,7 @@ FEATURES = (
     ("flushes without replicas", "faults=dark_takeover,kill nodes=5 copies=2", 30, 2000),
     ("vhost-user", "upgrade=0 vhost=1", 70, 3000),
     ("fencing on vhost-user", "upgrade=0 holders=1 vhost=1", 30, 2000),
+    ("registered holders", "upgrade=0 vhost=0 holders=1 registers=1", 30, 2000),
     ("pools", "pools=1 rack_loss=1 relabel=1", 50, 4000),
     ("upgrades", "upgrade=1", 30, 2000),
     ("upgrades from level 4", "upgrade=1 upgrade_from=4", 30, 2000),
@@ -128,6 +129,8 @@ def seeds(jobs: int, long: bool) -> Iterator[Step]:
     for name, seed in (("repair during a conversion", 31000680), ("damage without a spare strip", 32001822)):
         yield Step(f"sim two clusters, {name}", f"{SIM} --protection --seed {seed}", Load.ONE_CPU, ("build sim",))
     yield Step("sim removals with a small table", f"{SIM} --seed 31007049 shards=1 && {SIM} --seed 51003187",
+               Load.ONE_CPU, ("build sim",))
+    yield Step("sim read of an unregistered holder", f"{SIM} --seed 61000052 upgrade=0 vhost=0 holders=1 registers=1",
                Load.ONE_CPU, ("build sim",))
     yield Step("sim nfs, commit beside a refused write", f"{SERVICESIM} nfs --seed 2751", Load.ONE_CPU, ("build sim",))
 

@@ -20,8 +20,14 @@ void HaManager::begin() {
     Vm& vm = vms_.emplace_back();
     vm.vdi = vdi;
     for (std::uint32_t number = 0; number < world_.config.guests_per_vdi; ++number) guest(vm, number).switch_off();
-    guest(vm, 0).run_as(vm.holder());
-    rest(vm);
+    if (world_.config.registers) {
+      vm.prefix = "ha~vm";
+      vm.group = choose(2) == 0 ? "" : "shared";
+      vm.step = Step::transferring;
+    } else {
+      guest(vm, 0).run_as(vm.holder());
+      rest(vm);
+    }
   }
 }
 
@@ -87,6 +93,17 @@ void HaManager::act(Vm& vm) {
   vm.next = 0;
 }
 
+std::optional<cluster::CommandBody> HaManager::next_command(const Vm& vm, const cluster::State& state,
+                                                            const cluster::Vdi& vdi) const {
+  const cluster::Holders& holders = state.holders_of(vdi);
+  if (holders.current == vm.holder()) return std::nullopt;
+  if (!world_.config.registers) return cluster::TransferLock{vdi.vid, vdi.known_as, vm.holder(), vm.previous()};
+  // In a group the new VM comes first, so the lock never ends.
+  if (holders.registration(vm.group.empty() ? vm.previous() : vm.holder()))
+    return cluster::UnregisterHolder{vdi.disk(), vm.previous(), state.applied};
+  return cluster::RegisterHolder{vdi.disk(), {vm.holder(), vm.group}, state.applied};
+}
+
 // Through one node after the other, until any of them has applied it.
 void HaManager::transfer(Vm& vm) {
   NodeMachine& machine = *world_.nodes[choose(world_.nodes.size())];
@@ -94,14 +111,15 @@ void HaManager::transfer(Vm& vm) {
   const cluster::State& state = machine.node()->state();
   const cluster::Vdi* vdi = state.find("vol" + std::to_string(vm.vdi));
   if (!vdi) return;
-  if (state.holders_of(*vdi).current == vm.holder()) {
+  auto command = next_command(vm, state, *vdi);
+  if (!command) {
     Guest& next = guest(vm, vm.target);
     next.run_as(vm.holder());
     vm.first_read = next.ask(OpClass::read, 0, 1);
     vm.step = Step::booting;
   } else if (world_.now >= vm.next) {
-    vm.next = world_.now + seconds(1);
-    machine.order(cluster::TransferLock{vdi->vid, vdi->known_as, vm.holder(), "vm" + std::to_string(vm.starts - 1)});
+    vm.next = world_.now + milliseconds(world_.config.registers ? 100 : 1000);
+    machine.order(std::move(*command));
   }
 }
 

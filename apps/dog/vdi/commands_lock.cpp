@@ -120,10 +120,11 @@ void readmit_holder(const Options& options, Client& client, const std::string& n
 
 // A misspelled name must not look like a fenced holder.
 void unregister_holder(const Options& options, Client& client, const std::string& name, const std::string& holder) {
-  if (std::ranges::count(lock_of(client, name).holders.registered, holder, &client::RegistrationEntry::holder) == 0)
+  const Lock before = lock_of(client, name);
+  client.call_until_done(client::VdiUnregisterHolder{name, holder});  // its registration may be in flight
+  if (std::ranges::count(before.holders.registered, holder, &client::RegistrationEntry::holder) == 0)
     throw CommandError(exit_code::missing,
                        fmt::format("VDI '{}' has no registered holder '{}'; see `dog vdi lock show`", name, holder));
-  client.call(client::VdiUnregisterHolder{name, holder});
   print_lock(options, client, name, fmt::format("Holder '{}' is fenced from VDI '{}'.", holder, name));
 }
 
@@ -215,7 +216,7 @@ void add_lock_commands(CLI::App& app, const Options& options, Client& client) {
   sub->add_option("--group", *group, "Share the lock with the other holders of this group");
   sub->footer(examples({{"dog vdi lock register vm1 ha~host1", "exit code 9 if somebody else has the lock"}}));
   sub->callback([&options, &client, name, holder, group] {
-    client.call(client::VdiRegisterHolder{*name, *holder, *group});
+    client.call_until_done(client::VdiRegisterHolder{*name, *holder, *group});
     print_lock(options, client, *name, fmt::format("Holder '{}' may attach VDI '{}'.", *holder, *name));
   });
   sub = named("unregister", "Fence one registered holder");

@@ -13,7 +13,8 @@ HolderEntry holder_entry(const Backend& backend, const cluster::Vdi& vdi) {
   HolderEntry entry{vdi.name, holders.current, vdi.lock.reserved, {}, {}};
   for (const cluster::HolderConnection& each : holders.connections)
     entry.connections.push_back({backend.name_of(each.node), each.stream, each.registration});
-  for (const auto& [holder, group, id] : holders.registered) entry.registered.push_back({holder, group, id});
+  for (const cluster::Registration& each : holders.registered)
+    entry.registered.push_back({each.holder, each.group, each.id});
   for (const cluster::HolderName& each : holders.fenced) entry.fenced.push_back(each.text);
   return entry;
 }
@@ -64,16 +65,17 @@ void LockRequests::on(VdiReadmitHolder& request) {
 
 void LockRequests::on(VdiRegisterHolder& request) {
   if (const cluster::Vdi* vdi = call_.changeable(request.name))
-    call_.propose_checked(cluster::RegisterHolder{call_.target(*vdi), {request.holder, request.group}},
-                          "register holder " + quoted(request.holder) + " of VDI " + quoted(request.name));
+    call_.propose_checked(
+        cluster::RegisterHolder{call_.target(*vdi), {request.holder, request.group}, call_.backend.state().applied},
+        "register holder " + quoted(request.holder) + " of VDI " + quoted(request.name));
 }
 
 void LockRequests::on(VdiUnregisterHolder& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi) return;
-  const cluster::Registration* registration = call_.backend.state().holders_of(*vdi).registration(request.holder);
-  if (!registration) return call_.done(Success{});
-  call_.propose_checked(cluster::UnregisterHolder{call_.target(*vdi), registration->id},
+  const cluster::State& state = call_.backend.state();
+  if (state.level < registrations_level || !cluster::needs_registration(request.holder)) return call_.done(Success{});
+  call_.propose_checked(cluster::UnregisterHolder{call_.target(*vdi), request.holder, state.applied},
                         "unregister holder " + quoted(request.holder) + " of VDI " + quoted(request.name));
 }
 
