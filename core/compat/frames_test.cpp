@@ -150,7 +150,7 @@ TEST(ClientProtocol, EveryRequestComesBackAsItWas) {
     EXPECT_EQ(decoded->request.index(), request.index());
     EXPECT_EQ(encode_request(decoded->header, decoded->request), body);
   });
-  EXPECT_EQ(count, SdRequest::count - 4);
+  EXPECT_EQ(count, SdRequest::count - 5);
   EXPECT_FALSE(has_positional_form(SetScrubPeriod{1}));
 }
 
