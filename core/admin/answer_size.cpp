@@ -18,9 +18,11 @@ std::size_t answer_size(const SdRequest& request, const cluster::State& state) {
     return limits::object_size;  // what it reads
   if (request.is<MirrorRead>()) return limits::piece_size;
   if (request.is<ReadVdis>()) return (std::size_t{max_vid} + 1) / 8;
+  const auto page_of = [&](std::size_t entries) { return 512 * std::min(entries, max_listed_vdis); };
   if (const auto* range = request.get_if<VdiRange>())
-    return 512 * std::min({std::size_t{range->most}, max_listed_vdis, state.vdis.size()});
+    return page_of(std::min<std::size_t>(range->most, state.vdis.size()));
   if (const auto* list = request.get_if<VdiList>(); list && list->name.empty()) {
+    if (!list->tag.empty()) return page_of(state.snapshots().size());
     const std::size_t rest_of_entry = list->with_status ? 256 : 128;  // numbers, addresses and pools
     std::size_t bytes = 0, entries = 0;
     for (auto at = state.vdis.lower_bound(list->first_vid); at != state.vdis.end() && entries < max_listed_vdis; ++at) {

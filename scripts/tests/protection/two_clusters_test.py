@@ -83,6 +83,24 @@ def test_sync_waits_for_its_own_transfer_when_another_comes_between_its_requests
     assert result["state"] == "idle" and result["verified_time"]
 
 
+def test_an_earlier_transfer_does_not_hide_that_a_demotion_was_cancelled(cluster):
+    east, west = start(cluster)
+    fill(east, "v")
+    mirror(east, west, "v")
+
+    def interrupt():
+        if west.process:
+            east.dog("mirror", "sync", "m")
+            west.kill()
+        elif east.dog("mirror", "status", "m")["role"] == "demoting":
+            east.dog("mirror", "failback", "m", "--force")
+        proxy.countdown = 1
+
+    with closing(Interrupter(east)) as proxy:
+        proxy.countdown, proxy.interrupt = 2, interrupt  # the first request only checks the node's release
+        assert "cancelled" in Node(east.directory, proxy.port, 0, []).run_dog("mirror", "demote", "m").stderr
+
+
 @pytest.mark.parametrize("noticed_by", ["read", "check", "verification", "switch-over"])
 def test_a_damaged_copy_is_repaired(cluster, noticed_by):
     east, west = start(cluster, "--store", "plain")
