@@ -164,8 +164,15 @@ static const cluster::Vdi* entry_for(const cluster::State& state, const auto& p)
   return vdi && p.asking_volume != 0 && vdi->vid != p.request.vid ? nullptr : vdi;
 }
 
-// The sender knows of a later entry of the VDI, or of a later level. It would not have its retry looked up in this one.
+// The owner has refused the request, and the lock has changed since it was sent. A retry need not wait.
+static bool was_refused_under_old_lock(const cluster::Vdi* vdi, const auto& p) {
+  return vdi && p.repeats == 0 && p.lock_index < vdi->lock.index;
+}
+
+// The sender knows of a later lock. Or of a later entry of the VDI, or a later level: it would not have its retry
+// looked up in this one.
 bool Gateway::is_ahead_of_log(const Pending& p, const cluster::Vdi& vdi) const {
+  if (p.lock_index > std::max(vdi.lock.index, state_.applied)) return true;
   return p.first_index > state_.applied && p.request.is_change() &&
          (vdi.vid != p.request.vid || (p.request.watermark != 0 && state_.level < retries_level));
 }
@@ -186,7 +193,8 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   // Each entry of a disk has another answer to this. Who asks has to know from his own log which one gives it.
   if (vdi && vdi->vid != r.vid && p.from != 0 && describes_entry(r.kind)) vdi = nullptr;
   if (vdi && is_ahead_of_log(p, *vdi)) {
-    if (std::exchange(p.waited_for_log, true)) return finish(now, id, Status::stale, {}, out);
+    if (!std::exchange(p.waited_for_log, true)) p.again_at = now + retry_interval;
+    if (now >= p.again_at) return finish(now, id, Status::stale, {}, out);
     waiting_.insert(id);
     return;
   }
@@ -455,6 +463,7 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
     // It does not own the disk (any more, or yet), or has no memory for the request: try again soon.
     p.again_at = now + retry_interval;
     p.repeats = 0;
+    if (was_refused_under_old_lock(entry_for(state_, p), p)) p.again_at = next_tick_ = now;
     return;
   }
   // What is shorter or longer than asked for is no answer.
@@ -537,13 +546,16 @@ void Gateway::answer(Time now, AncestorAnswer&& answer, GatewayEffects& out) {
 // To whoever asked, or back in line if the volume lost its disk.
 void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
   if ((done.ticket & VdiJobs::errand_bit) != 0) return jobs_.on_done(now, std::move(done), out);
-  if (const Pending* left = pending_.find(done.ticket)) on_left_volume(*left);
+  Pending* p = pending_.find(done.ticket);
+  if (p) on_left_volume(*p);
   if (done.status != Status::stale) {
-    SD_ASSERT(pending_.find(done.ticket), "a volume answers each request once");
+    SD_ASSERT(p, "a volume answers each request once");
+    const cluster::Vdi* vdi = !waiting_.empty() && p->request.is_change() ? entry_for(state_, *p) : nullptr;
+    const bool under_old_lock = vdi && p->lock_index < vdi->lock.index;
     finish(now, done.ticket, done.status, std::move(done.payload), out);
+    if (under_old_lock && earlier_changes_are_over(*vdi)) reroute_ = true;
     return;
   }
-  Pending* p = pending_.find(done.ticket);
   if (!p) return;
   p->interrupted = true;
   if (p->from != 0) {
@@ -588,7 +600,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
   // Forwarded to a node that is not the owner now, or is again and was not in between; or to a process that is over.
   std::vector<std::uint64_t> lost;
   for (const auto& [number, id] : forwarded_) {
-    const Pending& p = *pending_.find(id);
+    Pending& p = *pending_.find(id);
     const auto* vdi = state_.find(p.request.vid);
     // After a snapshot the VDI has another entry, which can move by itself. See also route().
     const auto* current = entry_for(state_, p);
@@ -596,6 +608,8 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const bool other_entry = moved || (describes_entry(p.request.kind) && current != vdi);
     if (!vdi || other_entry || vdi->owner_since != p.owner_index || !state_.is_up(p.sent_to, p.process))
       lost.push_back(id);
+    else if (was_refused_under_old_lock(current, p))
+      p.again_at = next_tick_ = now;
   }
   for (const std::uint64_t id : lost) {
     Pending& p = *pending_.find(id);

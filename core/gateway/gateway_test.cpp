@@ -250,11 +250,48 @@ TEST_F(GatewayTest, AnOwnerTakesChangesFromTheHolderOfTheDiskAlone) {
   EXPECT_EQ(answer(sent_under(1, 20, false)), Status::locked);
   EXPECT_EQ(answer(sent_under(2, 0, false)), Status::locked) << "its gateway has yet to hear of the lock";
   EXPECT_EQ(answer(sent_under(3, 15, true)), Status::locked) << "an earlier holder";
-  EXPECT_EQ(answer(sent_under(4, 30, true)), Status::stale) << "this node has yet to hear of the lock";
   EXPECT_EQ(answer(sent_under(5, 20, true)), std::nullopt);
   lock = {0, 0, 0, 40};
   EXPECT_EQ(answer(sent_under(6, 20, true)), Status::locked) << "it has lost the disk";
   EXPECT_EQ(answer(sent_under(7, 0, false)), Status::stale) << "older than a lock that was: whose is it?";
+}
+
+TEST_F(GatewayTest, AnOwnerWaitsBrieflyForALockThatItHasNotSeen) {
+  owned_by(self, 10);
+  const auto reply = [&] { return std::get<peer::GatewayReply>(std::exchange(fx_.messages, {}).at(0).second).status; };
+  gateway_.on_request(now_, other, sent_under(1, 20, true), fx_);
+  pass(seconds(1));
+  EXPECT_EQ(reply(), Status::stale);
+
+  peer::GatewayRequest flush = sent_under(2, 20, true);
+  flush.op = peer::GatewayRequest::Op::flush;
+  now_ += seconds(1);
+  gateway_.on_request(now_, other, std::move(flush), fx_);
+  pass(milliseconds(1));
+  ASSERT_TRUE(fx_.messages.empty());
+  state_.vdis[vid].lock = {self, 1, 3, 30};
+  gateway_.on_state(now_, fx_);
+  EXPECT_EQ(reply(), Status::locked);
+}
+
+TEST_F(GatewayTest, ARequestThatCrossedALockChangeIsRetriedAtOnce) {
+  owned_by(other, 10);
+  const auto change_lock = [&] {
+    state_.vdis[vid].lock.index += 10;
+    gateway_.on_state(now_, fx_);
+  };
+  gateway_.submit(now_, 1, write_request(), fx_);
+  const std::uint64_t id = sent().at(0).id;
+  const auto refuse = [&] { gateway_.on_reply(now_, other, peer::GatewayReply{id, Status::stale, {}}, fx_); };
+  for (const bool log_first : {true, false}) {
+    log_first ? change_lock() : refuse();
+    pass(0);
+    EXPECT_TRUE(sent().empty());
+    log_first ? refuse() : change_lock();
+    ASSERT_EQ(gateway_.next_deadline(), now_);
+    pass(0);
+    EXPECT_EQ(sent().at(0).lock_index, state_.vdis[vid].lock.index);
+  }
 }
 
 TEST_F(GatewayTest, AnOwnerStartsNoWriteForARemovedGateway) {
