@@ -249,7 +249,7 @@ std::vector<Feature> make_rows() { return {
   {.name = "shards", .odds = one_in(Site::shards, 2), .is_on = [](const Config& c) { return c.shards > 1; },
    .setup = [](FeatureDraw& d) { d.config.shards = 2 + d.below(Site::shards, 3); }},
   {.name = "registers", .odds = one_in(Site::registers, 2),
-   .needs = [](const Config& c) { return c.holders; }, .excludes = "vhost", .flag = &Config::registers},
+   .needs = [](const Config& c) { return c.holders; }, .flag = &Config::registers},
   // Faults outlast every timeout of the product, and the default grace time of ten minutes.
   {.odds = one_in(Site::long_run, 100), .needs = has_faults, .avoids = "OWN_PLAN snapshots operates pools checks",
    .setup = [](FeatureDraw& d) { d.config.chaos = seconds(1500);

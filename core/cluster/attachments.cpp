@@ -11,10 +11,12 @@ namespace {
 Refusal check_holder(const State& state, const Vdi& vdi, const std::string& holder) {
   const Holders& holders = state.holders_of(vdi);
   if (!vdi.is_disk()) return {Status::read_only, "a snapshot is read-only and has no holder"};
+  if (needs_registration(holder) && !holders.registration(holder))
+    return {Status::invalid, "holder '" + holder + "' is not registered; see `dog vdi lock register`"};
   if (holders.is_fenced(holder))
     return {Status::locked,
             "holder '" + holder + "' is fenced; choose another --holder, or see `dog vdi lock readmit`"};
-  if (!vdi.lock.held() || holders.current == holder) return {};
+  if (!vdi.lock.held() || holders.has_lock(holder)) return {};
   if (holders.current.empty()) return {Status::locked, "it is locked; see `dog vdi lock show`"};
   return {Status::locked, "it is locked by holder '" + holders.current +
                               "'; for a live migration pass that name as --holder, and for a failover run `dog vdi "
@@ -45,7 +47,7 @@ Refusal check_settings(const Attachment& attachment) {
   if (!valid(attachment.serial, max_serial))
     return {Status::invalid, "a serial number has 1 to 20 letters, digits and the characters . _ - : @ +"};
   if (attachment.queues > max_attachment_queues) return {Status::invalid, "a device has at most 256 queues"};
-  if (!attachment.holder.empty() && !valid_holder_name(attachment.holder))
+  if (!attachment.holder.empty() && !may_attach_as(attachment.holder))
     return {Status::invalid, std::string(holder_name_rule)};
   return {};
 }
@@ -93,7 +95,7 @@ Result perform(State& state, std::uint64_t index, const RemoveAttachment& remove
   const auto at = state.attachments.find(remove.known_as);
   if (at == state.attachments.end()) return {Status::not_found};
   const Vdi* vdi = state.disk(at->second.vid, remove.known_as);
-  const bool held = vdi && is_held_by_attachment(state, *vdi);
+  const bool held = vdi && state.holders_of(*vdi).registered.empty() && is_held_by_attachment(state, *vdi);
   if (std::erase_if(at->second.list, [&](const Attachment& each) { return each.id == remove.id; }) == 0)
     return {Status::not_found};
   if (at->second.list.empty()) state.attachments.erase(at);

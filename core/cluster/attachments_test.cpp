@@ -47,6 +47,19 @@ TEST_F(Attached, DoesNotReleaseTheLockOfItsSuccessor) {
   EXPECT_EQ(state.holders_of(a()).current, "next");
 }
 
+TEST_F(Attached, NeedsTheRegistrationOfItsHolderAndLeavesIt) {
+  ASSERT_EQ(remove_first(), Status::ok);
+  for (auto& [id, member] : state.members) member.newest = registrations_level;
+  ASSERT_EQ(run(RaiseLevel{registrations_level}), Status::ok);
+  EXPECT_EQ(add(1, "ha~1"), Status::invalid);
+  for (const char* holder : {"ha~1", "ha~2"}) {
+    ASSERT_EQ(run(RegisterHolder{a().disk(), {holder, "vm"}, state.applied}), Status::ok);
+    ASSERT_EQ(add(1, holder), Status::ok);
+    EXPECT_EQ(remove_first(), Status::ok);
+  }
+  EXPECT_EQ(state.holders_of(a()).registered.size(), 2u);
+}
+
 TEST_F(Attached, NeedsAFreeFileName) {
   EXPECT_EQ(add(1, ""), Status::exists);
   for (const char* name : {"", "..", "../x", "/x", "a,b"}) EXPECT_EQ(add(1, "", name), Status::invalid) << name;

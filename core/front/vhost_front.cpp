@@ -161,6 +161,9 @@ void VhostFront::attach(Time now, Guest& guest, const cluster::Vdi& vdi) {
   };
   if (!host_.knows_disks(guest.since) || std::ranges::any_of(guests_, left_requests)) return;
   if (!guest.attachment.holder.empty()) {
+    const auto* registration = host_.state().holders_of(vdi).registration(guest.attachment.holder);
+    if (registration && registration->id > guest.attachment.id)
+      return revoke(guest, "its holder was unregistered; detach the VDI and attach it again");
     const Locks::Verdict verdict = locks_.acquire(now, guest.stream, vdi, {{}, true, guest.attachment.holder});
     if (verdict.kind == Locks::Verdict::Kind::pending) return;
     if (verdict.kind != Locks::Verdict::Kind::granted) return revoke(guest, verdict.why);

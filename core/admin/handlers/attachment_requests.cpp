@@ -41,7 +41,9 @@ void AttachmentRequests::repeat(const VdiAttach& request, const cluster::Vdi& vd
       !agrees(request.queues, existing.queues))
     return call_.fail(SdError::vdi_exist, "VDI " + quoted(request.name) +
                                               " is attached here with other settings; run `dog vdi detach` first");
-  if (!existing.holder.empty() && call_.backend.state().holders_of(vdi).current != existing.holder)
+  const cluster::Holders& holders = call_.backend.state().holders_of(vdi);
+  const cluster::Registration* registration = holders.registration(existing.holder);
+  if (!existing.holder.empty() && (registration ? registration->id > existing.id : holders.current != existing.holder))
     return call_.fail(SdError::vdi_locked, "VDI " + quoted(request.name) + " is attached here, but holder " +
                                                quoted(existing.holder) + " was fenced; run `dog vdi detach` first");
   call_.done(Success{});
