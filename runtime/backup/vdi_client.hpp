@@ -37,16 +37,24 @@ class VdiClient {
   // All pages of a list.
   template <typename Page>
   std::vector<Page> pages(const auto& request) {
-    return runtime::read_pages(request, [this](const auto& next) { return this->report<Page>(next); });
+    return runtime::read_pages(request, [this](const auto& next) { return this->page<Page>(next, false); });
   }
   template <typename Page>
   std::vector<Page> pages_until_done(const auto& request) {
-    return runtime::read_pages(request, [this](const auto& next) { return this->report_until_done<Page>(next); });
+    return runtime::read_pages(request, [this](const auto& next) { return this->page<Page>(next, true); });
   }
   virtual CommandError invalid_reply() const = 0;
 
  private:
   virtual client::ResponseResult send(const client::SdRequest& request, std::string_view data, bool retry) = 0;
+
+  template <typename Page, typename Request>
+  Page page(const Request& request, bool retry) try {
+    return decoded<Page>(send(request, {}, retry));
+  } catch (const NotSupported&) {
+    if (!runtime::OptionalPageRequest<Request>) throw;
+    return {};
+  }
 
   template <typename Report>
   Report decoded(const client::ResponseResult& result) {

@@ -93,9 +93,11 @@ class ClusterClient {
   template <typename Page, typename Request>
   ClusterResult<std::vector<Page>> pages(Request request, const RetryPolicy& retry = {}) {
     std::optional<ClusterError> error;
-    auto all = read_pages(std::move(request), [&](const Request& next) {
+    auto all = read_pages(std::move(request), [&]<typename Next>(const Next& next) {
+      if (error) return Page{};
       auto page = report<Page>(next, retry);
-      if (!page) error = page.error();
+      if (!page && !(OptionalPageRequest<Next> && page.error().code == client::SdError::no_support))
+        error = page.error();
       return std::move(page).value_or(Page{});
     });
     if (error) return std::unexpected(std::move(*error));

@@ -19,6 +19,7 @@ using client::SdError;
 using Kind = ClusterError::Kind;
 using Reply = std::optional<client::ResponseResult>;  // none: the node closes the connection
 const Reply ok = client::Success{}, busy = client::Error{SdError::again}, hang_up;
+const Reply unsupported = client::Error{SdError::no_support};
 constexpr RetryPolicy retry{.timeout_ms = 60'000}, waiting{.timeout_ms = 60'000, .wait_for_node = true};
 const client::SdRequest request = client::ClusterStatus{};
 
@@ -150,11 +151,28 @@ TEST(ClusterClient, RefusesRepliesThatAreNotTheReport) {
 }
 
 TEST(ClusterClient, ReadsAllPagesAcrossAFailover) {
-  const ScriptedNode a({page("vm-10", 5), hang_up}), b({page("gone", 9, true), page("vm-2", 0)});
+  const ScriptedNode a({page("vm-10", 5), hang_up}), b({page("gone", 9, true), page("vm-2", 0), unsupported});
   const auto vdis = join_pages(client_of(a, b).pages<client::VdiPage>(client::VdiList{}, retry).value());
   ASSERT_EQ(vdis.size(), 2u);
   EXPECT_EQ(vdis[0].name, "vm-2");
   EXPECT_EQ(vdis[1].name, "vm-10");
+}
+
+TEST(ClusterClient, ListsEachVdiOnceWhileSnapshotsAndRenamesMoveIt) {
+  const auto vdi = [](const char* name, std::uint64_t identity, std::uint32_t next_vid) -> Reply {
+    client::VdiPage one{std::vector<client::VdiEntry>(1), next_vid};
+    one.vdis[0].name = name;
+    one.vdis[0].snapshot = one.vdis[0].name.contains('@');
+    one.vdis[0].taken = identity;
+    return client::Data{client::bincode::to_bytes(one)};
+  };
+  const ScriptedNode node({vdi("twice", 1, 1), vdi("twice", 1, 2), vdi("missed@s", 5, 3), vdi("old", 3, 4),
+                           vdi("renamed", 4, 0),  // the pages by name follow
+                           vdi("missed", 2, 1), vdi("new", 3, 1), vdi("twice", 6, 0)});
+  std::string names;
+  for (const auto& each : join_pages(client_of(node).pages<client::VdiPage>(client::VdiList{}).value()))
+    names += each.name + " ";
+  EXPECT_EQ(names, "missed missed@s new renamed twice ");
 }
 
 TEST(ClusterClient, ReturnsNoPartialList) {
@@ -164,9 +182,9 @@ TEST(ClusterClient, ReturnsNoPartialList) {
 
 TEST(ClusterClient, PagingEndsWhenANodeDoesNotAdvance) {
   std::vector<std::uint32_t> asked;
-  read_pages(client::VdiList{}, [&](const client::VdiList& next) {
+  read_pages(client::VdiPins{}, [&](const client::VdiPins& next) {
     asked.push_back(next.first_vid);
-    return client::VdiPage{{}, 7};
+    return client::PinPage{{}, 7};
   });
   EXPECT_EQ(asked, (std::vector<std::uint32_t>{0, 7}));
 }

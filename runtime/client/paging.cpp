@@ -3,9 +3,27 @@
 #include <algorithm>
 #include <cstring>
 #include <iterator>
+#include <ranges>
+#include <unordered_set>
 #include <utility>
 
 namespace sd::runtime {
+
+void add_renumbered_vdis(std::vector<client::VdiPage>& pages,
+                         const std::function<client::VdiPage(const client::VdiRange&)>& fetch) {
+  for (client::VdiRange range;;) {
+    const client::VdiPage& page = pages.emplace_back(fetch(range));
+    if (page.next_vid == 0 || page.vdis.empty() || page.vdis.back().name <= range.after) break;
+    range.after = page.vdis.back().name;
+  }
+  std::unordered_set<std::string> names;
+  std::unordered_set<std::uint64_t> identities;
+  for (client::VdiPage& page : pages | std::views::reverse)
+    std::erase_if(page.vdis, [&](const client::VdiEntry& vdi) {
+      if (vdi.snapshot || vdi.deleting) return false;
+      return (vdi.taken != 0 && !identities.insert(vdi.taken).second) || !names.insert(vdi.name).second;
+    });
+}
 
 std::vector<client::VdiEntry> join_pages(std::vector<client::VdiPage> pages) {
   std::vector<client::VdiEntry> vdis;
