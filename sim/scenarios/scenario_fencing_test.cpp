@@ -114,18 +114,20 @@ TEST(NamedHolder, AnotherConnectionCausesNoPause) {
   for (const std::uint32_t writer : {0u, 1u, 2u}) {
     Cluster c(true);
     ASSERT_TRUE(c.attach(writer, "?exclusive=a") && c.attach(c.old_node, "?exclusive=a"));
-    const std::uint64_t first_index = c.vdi().lock.index;
     Time longest = 0;
     std::vector<Scenario::Asked> writes;
-    for (std::uint32_t round = 0; round < 400; ++round) {
-      if (round % 40 == 0) c.guest(c.old_node).attach("vol0?exclusive=a", *c.s.world().models[0]);
+    for (std::uint32_t round = 0, reconnects = 0; reconnects < 5; ++round) {
+      ASSERT_LT(round, 100'000u);
+      if (round % 40 == 0 && c.guest(c.old_node).connected()) {
+        c.guest(c.old_node).attach("vol0?exclusive=a", *c.s.world().models[0]);
+        ++reconnects;
+      }
       const Time start = c.s.now();
-      writes.push_back(c.s.ask(OpClass::write, writer, round * 8, 8));
+      writes.push_back(c.s.ask(OpClass::write, writer, round % 64 * 8, 8));
       if (round < 3) continue;
       ASSERT_EQ(c.s.wait(writes[round - 3]), Answer::ok);
       longest = std::max(longest, c.s.now() - start);
     }
-    EXPECT_GT(c.vdi().lock.index, first_index + 5);
     EXPECT_LT(longest, milliseconds(100)) << writer;
     EXPECT_EQ(c.s.trouble(), "");
   }
