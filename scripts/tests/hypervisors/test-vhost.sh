@@ -146,6 +146,14 @@ check "and removes the socket" test -z "$(ls -A "$work/run")"
 check "a forced detach ends a guest's writes" eval 'vdi attach spare --socket spare && guest connect "$sockets/spare" &&
   vdi detach spare --force && guest cannot_write && is_free spare'
 
+phase "Registered holders"
+refuses 1 'not registered' "a holder that is not registered" attach spare --holder 'ha~1'
+check "a registered one attaches" eval 'vdi lock register spare ha~1 && vdi attach spare --holder ha~1 --socket spare'
+check "it is unregistered, and registered again" eval 'vdi lock unregister spare ha~1 && vdi lock register spare ha~1'
+check "its old attachment stays fenced" eval 'guest connect "$sockets/spare" && guest cannot_write'
+refuses 9 'fenced' "and is not reused" attach spare --holder 'ha~1'
+check "detaching keeps the registration" eval 'vdi detach spare --force && vdi lock unregister spare ha~1 && is_free spare'
+
 phase "Fencing and read-only attachments"
 check "the guest connects" guest connect "$disk"
 check "the lock is transferred" vdi lock transfer disk next --from vm
@@ -159,14 +167,6 @@ check "it is read-only" guest is_read_only "$sockets/s"
 check "and has its serial number" guest has_serial 12345678901234567890
 check "the VDI is attached with --read-only" eval 'vdi lock unlock disk && vdi attach disk --read-only --socket ro'
 check "it is read-only" guest is_read_only "$sockets/ro"
-
-phase "Registered holders"
-refuses 1 'not registered' "a holder that is not registered" attach spare --holder 'ha~1'
-check "a registered one attaches" eval 'vdi lock register spare ha~1 && vdi attach spare --holder ha~1 --socket spare'
-check "it is unregistered, and registered again" eval 'vdi lock unregister spare ha~1 && vdi lock register spare ha~1'
-check "its old attachment stays fenced" eval 'guest connect "$sockets/spare" && guest cannot_write'
-refuses 9 'fenced' "and is not reused" attach spare --holder 'ha~1'
-check "detaching keeps the registration" eval 'vdi detach spare --force && vdi lock unregister spare ha~1 && is_free spare'
 
 phase "VDIs that go away"
 check "an attached VDI is deleted by force" vdi delete -y --force victim
