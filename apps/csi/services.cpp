@@ -85,16 +85,16 @@ void add_identity(Methods& methods, bool has_node) {
 
 void add_controller(Methods& methods, const ClusterAccess& cluster) {
   Routes<const ClusterAccess> routes{methods, "Controller", cluster};
-  const auto create = [space = std::make_shared<SpaceCheck>()](auto& access, auto& request) {
-    return create_volume(access, *space, request);
+  const auto needing_space = [space = std::make_shared<SpaceCheck>()](auto handler) {
+    return [=](const ClusterAccess& access, const auto& request) { return handler(access, *space, request); };
   };
   routes.method("ControllerGetCapabilities") = constant(all_of(v1::ControllerCan::Type_descriptor()));
-  routes.add("CreateVolume", create, &v1::CreateVolumeRequest::name);
+  routes.add("CreateVolume", needing_space(create_volume), &v1::CreateVolumeRequest::name);
   routes.add("DeleteVolume", delete_volume, &v1::VolumeRequest::volume_id);
   routes.add("ControllerPublishVolume", attach_volume, &v1::AttachRequest::volume_id);
   routes.add("ControllerUnpublishVolume", detach_volume, &v1::DetachRequest::volume_id);
-  routes.add("ControllerExpandVolume", expand_volume, &v1::ExpandRequest::volume_id);
-  routes.add("CreateSnapshot", create_snapshot, &v1::CreateSnapshotRequest::name);
+  routes.add("ControllerExpandVolume", needing_space(expand_volume), &v1::ExpandRequest::volume_id);
+  routes.add("CreateSnapshot", needing_space(create_snapshot), &v1::CreateSnapshotRequest::name);
   routes.add("DeleteSnapshot", delete_snapshot, &v1::SnapshotRequest::snapshot_id);
   routes.add<v1::ValidateRequest>("ValidateVolumeCapabilities", validate_volume);
   routes.add<v1::VolumeRequest>("ControllerGetVolume", get_volume);
@@ -106,7 +106,7 @@ void add_controller(Methods& methods, const ClusterAccess& cluster) {
 
   routes.service = "GroupController";
   routes.method("GroupControllerGetCapabilities") = constant(all_of(v1::GroupControllerCan::Type_descriptor()));
-  routes.add("CreateVolumeGroupSnapshot", create_group, &v1::CreateGroupRequest::name);
+  routes.add("CreateVolumeGroupSnapshot", needing_space(create_group), &v1::CreateGroupRequest::name);
   routes.add("DeleteVolumeGroupSnapshot", delete_group, &v1::GroupRequest::group_snapshot_id);
   routes.add<v1::GroupRequest>("GetVolumeGroupSnapshot", get_group);
 }

@@ -18,10 +18,11 @@ std::shared_ptr<const secure::Keys> load_keys(const secure::KeyPaths& paths) {
   return *keys;
 }
 
-std::vector<runtime::HostPort> in_order(const ClusterAccess& access) {
+runtime::ClusterClient client_from(std::size_t first, const ClusterAccess& access,
+                                   const std::shared_ptr<const secure::Keys>& keys) {
   auto nodes = access.nodes;
-  std::ranges::rotate(nodes, nodes.begin() + access.first);
-  return nodes;
+  std::ranges::rotate(nodes, nodes.begin() + first % nodes.size());
+  return runtime::ClusterClient({std::move(nodes), connect_timeout_ms, access.timeout_s * 1000, keys});
 }
 
 Code code_of(SdError error) {
@@ -43,12 +44,18 @@ Code code_of(SdError error) {
 
 Session::Session(const ClusterAccess& access)
     : keys_(load_keys(access.keys)),
-      client_({in_order(access), connect_timeout_ms, access.timeout_s * 1000, keys_}),
+      client_(client_from(access.first, access, keys_)),
       retry_{.timeout_ms = access.timeout_s * 1000} {
   // No VDI has this name. A node says so only if it is current, knows registered holders, and sees an admin's key.
-  const auto probe = client_.call(client::VdiUnregisterHolder{}, {}, retry_);
+  auto probe = client_.call(client::VdiUnregisterHolder{}, {}, retry_);
   const auto is_used = [&](const auto& node) { return fmt::format("{}:{}", node.host, node.port) == client_.where(); };
-  access.first = std::ranges::find_if(access.nodes, is_used) - access.nodes.begin();
+  const auto used = [&] { return std::ranges::find_if(access.nodes, is_used) - access.nodes.begin(); };
+  // A reinstalled host may run a node that has not joined the others.
+  for (auto left = access.nodes.size(); --left > 0 && !probe && probe.error().code == SdError::wait_for_format;) {
+    client_ = client_from(used() + 1, access, keys_);
+    probe = client_.call(client::VdiUnregisterHolder{}, {}, retry_);
+  }
+  access.first = used();
   if (probe || probe.error().code == SdError::no_vdi) return;
   const runtime::ClusterError& error = probe.error();
   if (error.code == SdError::no_support)

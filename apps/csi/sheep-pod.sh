@@ -74,7 +74,8 @@ case ${1-} in
   ready) [[ -e $caught_up ]] || { is_redundant "$HOST_IP" && touch "$caught_up"; } ;;
   wait)
     until is_redundant "$ADDRESSES"; do
-      (( SECONDS < $2 )) || die "a node is down or data is being recovered; see: dog cluster check"
+      (( SECONDS < $2 )) || die "a node is down or data is being recovered; see: dog cluster check." \
+        "If this update repairs that node, give helm --no-hooks"
       sleep 1
     done ;;
   *) echo "usage: sheep-pod.sh run|alive|ready|wait" >&2; exit 64 ;;

@@ -1,6 +1,7 @@
 #include "apps/csi/controller/capacity.hpp"
 
 #include <future>
+#include <set>
 
 #include "core/space/pool_space.hpp"
 #include "runtime/os/clock.hpp"
@@ -29,6 +30,10 @@ bool has_full_node(const client::NodeSpaces& spaces) {
       spaces, [](const auto& each) { return each.second.total != 0 && each.second.free <= each.second.reserved; });
 }
 
+std::uint64_t quota_left(const client::PoolEntry& pool) {
+  return pool.quota == 0 ? INT64_MAX : pool.quota - std::min(pool.quota, pool.provisioned);
+}
+
 }  // namespace
 
 client::PoolEntry pool_named(Session& session, const std::string& name) {
@@ -37,13 +42,32 @@ client::PoolEntry pool_named(Session& session, const std::string& name) {
   refuse(Code::INVALID_ARGUMENT, "there is no pool '{}'; choose one of `dog pool list`, or create it", name);
 }
 
+void expect_to_fit(const client::PoolEntry& pool, const Parameters& wanted, std::uint64_t size) {
+  const Redundancy redundancy = wanted.redundancy.value_or(redundancy_of(pool.copies, pool.policy));
+  if (wanted.min_copies != 0 && (wanted.min_copies < redundancy.data || wanted.min_copies > redundancy.size()))
+    refuse(Code::INVALID_ARGUMENT, "with {}, the parameter min-copies must be between {} and {}", to_string(redundancy),
+           redundancy.data, redundancy.size());
+  std::set<std::string> domains;
+  for (const client::PoolNode& node : pool.nodes) domains.insert(node.domain);
+  if (wanted.redundancy && redundancy.size() > domains.size())
+    refuse(Code::RESOURCE_EXHAUSTED,
+           "the volume needs nodes in {} {}s, but pool '{}' has {}; add nodes, or use a StorageClass with fewer copies "
+           "or strips",
+           redundancy.size(), pool.domain, pool.name, domains.size());
+  if (size > quota_left(pool))
+    refuse(Code::RESOURCE_EXHAUSTED,
+           "the quota of pool '{}' has {} bytes left; request less, or raise it with `dog pool set`", pool.name,
+           quota_left(pool));
+}
+
 v1::CapacityResponse get_capacity(const ClusterAccess& cluster, const v1::CapacityRequest& request) {
   const Parameters wanted = read_parameters(request.parameters());
+  if (unsupported_among(request.volume_capabilities())) return {};
   Session session(cluster);
   const client::PoolEntry pool = pool_named(session, wanted.pool);
   const client::NodeSpaces spaces = spaces_in(session, pool);
   const Redundancy redundancy = wanted.redundancy.value_or(redundancy_of(pool.copies, pool.policy));
-  const std::uint64_t allowed = pool.quota == 0 ? INT64_MAX : pool.quota - std::min(pool.quota, pool.provisioned);
+  const std::uint64_t allowed = quota_left(pool);
   v1::CapacityResponse reply;
   reply.set_available_capacity(std::min(allowed, client::pool_space(pool, spaces, redundancy).writable));
   // Volumes are thin, so one may be larger than the free space.

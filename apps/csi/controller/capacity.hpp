@@ -10,9 +10,11 @@
 namespace sd::csi {
 
 client::PoolEntry pool_named(Session& session, const std::string& name);
+// Refuses a volume that the pool's failure domains or quota do not allow.
+void expect_to_fit(const client::PoolEntry& pool, const Parameters& wanted, std::uint64_t size);
 v1::CapacityResponse get_capacity(const ClusterAccess& cluster, const v1::CapacityRequest& request);
 
-// Refuses volumes in a pool that is missing, or in which writes would wait for space. The check asks every node of the
+// Refuses a pool that is missing, or in which writes would wait for space. The check asks every node of the
 // pool, so a good result counts for a few seconds.
 class SpaceCheck {
  public:

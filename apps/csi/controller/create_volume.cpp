@@ -31,7 +31,7 @@ class Creation {
       complete_or_discard(session);
       volume = session.volume(id_);
     }
-    if (volume->status.details.token != token_ || !is_in(range_, volume->size))
+    if (volume->status.details.token != token_ || !is_in(range_, volume->size) || volume->size < least_)
       refuse(Code::ALREADY_EXISTS, "volume '{}' exists with another size, source or parameters; choose another name",
              id_);
     return *volume;
@@ -59,13 +59,15 @@ class Creation {
     const std::uint64_t size = (from_.has_snapshot() ? session.snapshot(source_) : session.volume(source_)).size;
     if (range_.required_bytes() != 0 ? size_in(range_, least_) < size : !is_in(range_, size))
       refuse(Code::OUT_OF_RANGE, "'{}' has {} bytes; request at least that size", source_, size);
+    // The cluster would refuse only after the clone has taken a hidden snapshot of its source.
+    expect_to_fit(pool_named(session, wanted_.pool), wanted_, size_in(range_, std::max(size, least_)));
     return {source_, draft_, wanted_.pool};
   }
 
   // A clone begins with the size and redundancy of its source, and shares data in the source's pool.
   void adapt_clone(Session& session) const {
     const client::VdiEntry draft = session.volume(draft_);
-    if (const std::uint64_t size = size_in(range_, draft.size); size > draft.size)
+    if (const std::uint64_t size = size_in(range_, std::max(draft.size, least_)); size > draft.size)
       session.call(client::VdiResize{draft_, size});
     const client::PoolEntry pool = pool_named(session, wanted_.pool);
     const Redundancy redundancy = wanted_.redundancy.value_or(redundancy_of(pool.copies, pool.policy));

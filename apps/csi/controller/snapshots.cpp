@@ -45,7 +45,7 @@ Ids tagged(Session& session, const std::string& tag) {
 }
 
 // Returns only when the snapshots are complete: the caller may then thaw an application that it has frozen.
-Ids cut_once(Session& session, const std::vector<std::string>& volumes, const std::string& tag) {
+Ids cut_once(Session& session, SpaceCheck& space, const std::vector<std::string>& volumes, const std::string& tag) {
   Ids wanted;
   for (const std::string& volume : volumes) {
     const auto [id, is_new] = wanted.insert(fmt::format("{}@{}", volume, tag));
@@ -54,7 +54,8 @@ Ids cut_once(Session& session, const std::vector<std::string>& volumes, const st
       refuse(Code::INVALID_ARGUMENT, "'{}' is too long for an ID; give the VDI a shorter name", *id);
   }
   if (const Ids found = tagged(session, tag); found.empty()) {
-    for (const std::string& volume : volumes) session.volume(volume);
+    // After a snapshot, overwriting needs space and deleting files frees none.
+    for (const std::string& volume : volumes) space.expect_space(session, session.volume(volume).status.details.pool);
     session.call(client::GroupSnapshot{volumes, tag}, {client::SdError::vdi_exist});
   } else if (found != wanted) {
     refuse(Code::ALREADY_EXISTS, "the name is taken by '{}', with other volumes; choose another", *found.begin());
@@ -89,12 +90,13 @@ void delete_snapshots(Session& session, const Ids& ids) {
 
 }  // namespace
 
-v1::SnapshotResponse create_snapshot(const ClusterAccess& cluster, const v1::CreateSnapshotRequest& request) {
+v1::SnapshotResponse create_snapshot(const ClusterAccess& cluster, SpaceCheck& space,
+                                     const v1::CreateSnapshotRequest& request) {
   require(request.name(), "name");
   require(request.source_volume_id(), "source volume ID");
   expect_no_parameters(request.parameters(), "VolumeSnapshotClass");
   Session session(cluster);
-  const Ids made = cut_once(session, {request.source_volume_id()}, id_for(own_prefix, request.name()));
+  const Ids made = cut_once(session, space, {request.source_volume_id()}, id_for(own_prefix, request.name()));
   return describe_snapshot(session.snapshot(*made.begin()));
 }
 
@@ -125,7 +127,7 @@ void delete_snapshot(const ClusterAccess& cluster, const v1::SnapshotRequest& re
   delete_snapshots(session, {id});
 }
 
-v1::GroupResponse create_group(const ClusterAccess& cluster, const v1::CreateGroupRequest& request) {
+v1::GroupResponse create_group(const ClusterAccess& cluster, SpaceCheck& space, const v1::CreateGroupRequest& request) {
   const std::vector volumes(request.source_volume_ids().begin(), request.source_volume_ids().end());
   require(request.name(), "name");
   require(!volumes.empty(), "source volume ID");
@@ -133,7 +135,7 @@ v1::GroupResponse create_group(const ClusterAccess& cluster, const v1::CreateGro
   if (volumes.size() > sd::cluster::max_group_members)
     refuse(Code::FAILED_PRECONDITION, "a group has at most {} volumes; select fewer", sd::cluster::max_group_members);
   Session session(cluster);
-  return describe_group(session, cut_once(session, volumes, id_for(group_prefix, request.name())));
+  return describe_group(session, cut_once(session, space, volumes, id_for(group_prefix, request.name())));
 }
 
 v1::GroupResponse get_group(const ClusterAccess& cluster, const v1::GroupRequest& request) {

@@ -35,14 +35,17 @@ void delete_volume(const ClusterAccess& cluster, const v1::VolumeRequest& reques
                           {client::SdError::no_vdi});
 }
 
-v1::ExpandResponse expand_volume(const ClusterAccess& cluster, const v1::ExpandRequest& request) {
+v1::ExpandResponse expand_volume(const ClusterAccess& cluster, SpaceCheck& space, const v1::ExpandRequest& request) {
   require(request.volume_id(), "volume ID");
   require(request.has_capacity_range(), "capacity range");
   if (request.has_volume_capability()) access_of(request.volume_capability());
   Session session(cluster);
   const client::VdiEntry vdi = session.volume(request.volume_id());
   const std::uint64_t size = size_in(request.capacity_range(), vdi.size);
-  if (size > vdi.size) session.call(client::VdiResize{vdi.name, size});
+  if (size > vdi.size) {
+    space.expect_space(session, vdi.status.details.pool);  // growing the file system would wait
+    session.call(client::VdiResize{vdi.name, size});
+  }
   v1::ExpandResponse reply;
   reply.set_capacity_bytes(size);
   reply.set_node_expansion_required(true);  // for a raw device, that call waits for the new size
@@ -79,13 +82,13 @@ v1::ValidateResponse validate_volume(const ClusterAccess& cluster, const v1::Val
   require(!request.volume_capabilities().empty(), "volume capability");
   Session(cluster).volume(request.volume_id());
   v1::ValidateResponse reply;
-  try {
-    for (const auto& each : request.volume_capabilities()) access_of(each, Code::FAILED_PRECONDITION);
+  for (const auto& each : request.volume_capabilities())
+    require(each.access_mode().mode() != v1::VolumeCapability::UNKNOWN, "access mode");
+  if (const auto why = unsupported_among(request.volume_capabilities())) {
+    reply.set_message(*why);
+  } else {
     *reply.mutable_confirmed()->mutable_volume_capabilities() = request.volume_capabilities();
     reply.DiscardUnknownFields();  // it confirms only what it has checked
-  } catch (const Refusal& refusal) {
-    if (refusal.code != Code::FAILED_PRECONDITION) throw;
-    reply.set_message(refusal.what());
   }
   return reply;
 }

@@ -1,12 +1,11 @@
 // The controller's calls about existing volumes.
 #pragma once
-#include "apps/csi/protocol/fields.hpp"
-#include "apps/csi/session.hpp"
+#include "apps/csi/controller/capacity.hpp"
 
 namespace sd::csi {
 
 void delete_volume(const ClusterAccess& cluster, const v1::VolumeRequest& request);
-v1::ExpandResponse expand_volume(const ClusterAccess& cluster, const v1::ExpandRequest& request);
+v1::ExpandResponse expand_volume(const ClusterAccess& cluster, SpaceCheck& space, const v1::ExpandRequest& request);
 
 // A node may use a volume for exactly as long as it is a registered holder, so detaching it also fences it.
 void attach_volume(const ClusterAccess& cluster, const v1::AttachRequest& request);

@@ -81,7 +81,7 @@ void mount_device(const std::string& device, const std::string& path, const std:
     refuse(
         Code::FAILED_PRECONDITION,
         "cannot mount {}: {}. Check the mountOptions and dmesg. For ReadOnlyMany, a file system that was in use must "
-        "first be mounted once as ReadWriteOnce",
+        "first be mounted once for writing: restore it as ReadWriteOnce, run a pod on it, and clone that claim",
         device, why.data());
 }
 

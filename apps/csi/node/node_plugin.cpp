@@ -199,6 +199,8 @@ v1::ExpandResponse NodePlugin::expand(const v1::NodeExpandRequest& request) {
   require(request.volume_path(), "volume path");
   auto mapping = mapping_of(request.volume_id());  // a raw device is not mounted at its staging path
   if (!mapping) refuse(Code::NOT_FOUND, "volume '{}' is not staged on this node", request.volume_id());
+  if (shows_another(request.volume_id(), real_path(request.volume_path())))
+    refuse(Code::NOT_FOUND, "another volume than '{}' is mounted at {}", request.volume_id(), request.volume_path());
   mapping->size = Session(cluster_).volume(mapping->vdi).size;
   if (!is_in(request.capacity_range(), mapping->size))
     refuse(Code::OUT_OF_RANGE, "the volume has {} bytes; only the controller can grow it", mapping->size);

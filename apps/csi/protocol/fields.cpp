@@ -25,6 +25,15 @@ Access access_of(const v1::VolumeCapability& capability, Code unsupported) {
   return access;
 }
 
+std::optional<std::string> unsupported_among(const google::protobuf::RepeatedPtrField<v1::VolumeCapability>& all) try {
+  for (const auto& each : all)
+    if (each.access_mode().mode() != v1::VolumeCapability::UNKNOWN) access_of(each, Code::FAILED_PRECONDITION);
+  return std::nullopt;
+} catch (const Refusal& refusal) {
+  if (refusal.code != Code::FAILED_PRECONDITION) throw;
+  return refusal.what();
+}
+
 bool is_in(const v1::CapacityRange& range, std::uint64_t size) {
   return std::cmp_greater_equal(size, range.required_bytes()) &&
          (range.limit_bytes() == 0 || std::cmp_less_equal(size, range.limit_bytes()));

@@ -24,6 +24,9 @@ struct Access {
 };
 // `unsupported` is the code that the specification gives to the calling method.
 Access access_of(const v1::VolumeCapability& capability, Code unsupported = Code::INVALID_ARGUMENT);
+// Why the driver does not support one of them. Skips those without an access mode, which the provisioner sends when it
+// asks for the capacity.
+std::optional<std::string> unsupported_among(const google::protobuf::RepeatedPtrField<v1::VolumeCapability>& all);
 
 // A size in the range, and not below `least`; in whole MiB if the range allows that.
 std::uint64_t size_in(const v1::CapacityRange& range, std::uint64_t least);

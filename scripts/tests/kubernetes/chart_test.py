@@ -1,6 +1,5 @@
 """The chart on a real API server, with real sidecars and a real kubelet."""
 import re
-import subprocess
 from contextlib import closing
 
 import pytest
@@ -31,6 +30,12 @@ def guest(kube):
             yield made
         finally:
             print(made.run("tail -n 12 /tmp/*.log /var/log/pods/*/*/*.log | cut -c -400"))
+
+
+def create_secret(kube, key):
+    kube.run("kubectl", "create", "namespace", "sheepdog")
+    kube.run("kubectl", "-n", "sheepdog", "create", "secret", "generic", "keys", f"--from-file={key}")
+    return {"secret": "keys"}
 
 
 def take_snapshot(kube, name):
@@ -98,14 +103,9 @@ def test_sidecars_drive_claims(cluster, kube):
                 if "is forbidden" in line]
 
 
-def test_a_pod_writes_through_a_plugin_restart_and_the_loss_of_a_sheep(cluster, kube, guest, monkeypatch):
-    key = cluster.directory / "cluster.key"
-    subprocess.run([BINARIES / "dog", "security", "key", key], check=True)
-    monkeypatch.setenv("SHEEPDOG_CLUSTER_KEY", str(key))
-    start_sheep(cluster, 3, "--cluster-key", key)[0].dog("cluster", "secure", "on")
-    kube.run("kubectl", "create", "namespace", "sheepdog")
-    kube.run("kubectl", "-n", "sheepdog", "create", "secret", "generic", "keys", f"--from-file={key}")
-    kube.install(addresses=cluster.addresses().split(","), keys={"secret": "keys"})
+def test_a_pod_writes_through_a_plugin_restart_and_the_loss_of_a_sheep(cluster, kube, guest, cluster_key):
+    start_sheep(cluster, 3, "--cluster-key", cluster_key)[0].dog("cluster", "secure", "on")
+    kube.install(addresses=cluster.addresses().split(","), keys=create_secret(kube, cluster_key))
     kube.start_attacher(kube.start_controller())
     kube.wait(f"csinode/{guest.name}", "spec.drivers[0].name", "sheepdog.csi")
     kube.apply(claim("a"))
@@ -144,8 +144,8 @@ def test_a_pod_writes_through_a_plugin_restart_and_the_loss_of_a_sheep(cluster, 
     guest.expect_no_io_error()
 
 
-def test_the_manual_on_the_charts_own_sheep_which_keep_their_data(kube, guest):
-    values = {"addresses": [guest.address], "sheep": {
+def test_the_manual_on_the_charts_own_sheep_which_keep_their_data(kube, guest, cluster_key):
+    values = {"addresses": [guest.address], "keys": create_secret(kube, cluster_key), "sheep": {
         "enabled": True, "drives": {guest.name: ["/dev/vdb"]}, "extraArgs": ["--poll-us=0", "--journal-size=32"]}}
     page = (ROOT / "docs/kubernetes.md").read_text().replace("debian:stable-slim", f"{IMAGE}:plugin")
     page = page.replace("  containers:", "  hostNetwork: true\n  containers:")
@@ -153,7 +153,8 @@ def test_the_manual_on_the_charts_own_sheep_which_keep_their_data(kube, guest):
     kube.run("kubectl", "label", "node", guest.name, "sheepdog/storage=true")
     kube.install(**values)
     await_rollout(kube, "sheep")
-    assert "/dev/vdb" in kube.run(BINARIES / "dog", "-a", guest.address, "node", "md", "info")
+    dog = (BINARIES / "dog", "--cluster-key", cluster_key, "-a", guest.address)
+    assert "/dev/vdb" in kube.run(*dog, "node", "md", "info")
     kube.start_attacher(kube.start_controller())
     kube.run("kubectl", "apply", "-f", "-", text=first)
     output_of(kube, "writer")
@@ -172,5 +173,5 @@ def test_the_manual_on_the_charts_own_sheep_which_keep_their_data(kube, guest):
     guest.run("eventually eval '! pidof sheep'")
     kube.install(**values)
     await_rollout(kube, "sheep")
-    kube.run("nbdcopy", f"nbd://{guest.address}/{volume}", "copy")
+    kube.run(*dog, "vdi", "export", volume, "copy")
     assert kube.run("debugfs", "-R", "cat greeting", "copy") == "hello\n"

@@ -11,7 +11,7 @@ import pytest
 
 from csi_plugin import MIB, Controller, Refused, capability
 from interrupter import Interrupter
-from local_cluster import BINARIES, TIMEOUT_S, wait_until
+from local_cluster import BINARIES, TIMEOUT_S, Node, wait_until
 from ports import HOST
 
 LIGHT = ("--journal-size", "32", "--poll-us", "0")
@@ -82,6 +82,38 @@ def test_bad_requests_change_nothing(cluster, csi):
     assert names(cluster) == before
     assert csi.GetSnapshot(snapshot_id=snapshot).snapshot.ready_to_use
     assert csi.GetCapacity().available_capacity == 68 * MIB
+
+
+@pytest.mark.parametrize("expected, arguments", [
+    ("INVALID_ARGUMENT.*between 1 and 3", {"min_copies": "4"}), ("RESOURCE_EXHAUSTED.*4 zones", {"copies": "4"}),
+    ("RESOURCE_EXHAUSTED.*quota", {"mib": 200})])
+def test_a_refused_clone_takes_no_snapshot_of_its_source(cluster, csi, expected, arguments):
+    node, volume = cluster.nodes[0], csi.create("a")
+    node.dog("pool", "set", "default", "--quota", "100M")
+    before = node.dog("vdi", "tree")
+    with refused(expected):
+        csi.create("b", source=volume, **arguments)
+    assert node.dog("vdi", "tree") == before
+
+
+def test_sizes_and_the_capacity_follow_the_capability(cluster, csi):
+    small = csi.create("a", 1, access=SHARED)
+    with refused("ALREADY_EXISTS"):
+        csi.create("a", 1, access=capability("xfs"))
+    assert cluster.nodes[0].dog("vdi", "info", csi.create("b", 1, small, capability("xfs")))["size"] == 300 * MIB
+    for access, supported in [(SHARED, True), ({"mount": {}}, True),
+                              (capability("ext4", "MULTI_NODE_MULTI_WRITER"), False)]:
+        assert (csi.GetCapacity(volume_capabilities=[access]).available_capacity > 0) == supported
+
+
+def test_a_listed_node_outside_the_cluster_is_skipped(cluster, start_controller):
+    cluster.start(1, *LIGHT)
+    alone = Node(cluster.directory / "alone", cluster.ports[2], cluster.ports[4], list(LIGHT))
+    cluster.nodes.insert(0, alone)
+    alone.start()
+    with refused("UNAVAILABLE.*not formatted"):
+        start_controller("-a", f"{HOST}:{alone.port}").create("a")
+    assert start_controller("-a", cluster.addresses()).create("a") == "csi-a"
 
 
 def test_any_name_gets_its_own_volume_and_is_listed_once(csi):
@@ -264,7 +296,7 @@ def test_a_node_without_a_majority_is_not_believed(cluster, csi, start_controlle
         start_controller("-a", f"{HOST}:{cluster.nodes[0].port}", "--timeout", 3).ControllerGetVolume(volume_id=later)
 
 
-def test_a_full_pool_takes_no_volume(cluster, start_controller):
+def test_a_full_pool_takes_no_volume_snapshot_or_growth(cluster, start_controller):
     node = cluster.start(1, *LIGHT, "--store", "extent", "--store-size", "128")[0]
     node.dog("vdi", "create", "filler", "1G")
     client = connect(node, "filler")
@@ -275,6 +307,11 @@ def test_a_full_pool_takes_no_volume(cluster, start_controller):
     wait_until("the node to report it", lambda: csi.GetCapacity().maximum_volume_size.value == 0)
     with refused("RESOURCE_EXHAUSTED.*is full"):
         csi.create("a")
+    with refused("RESOURCE_EXHAUSTED.*is full"):
+        csi.snapshot("s", "filler")
+    with refused("RESOURCE_EXHAUSTED.*is full"):
+        csi.ControllerExpandVolume(volume_id="filler", capacity_range={"required_bytes": 2048 * MIB})
+    assert [(vdi["name"], vdi["size"]) for vdi in node.dog("vdi", "list")] == [("filler", 1024 * MIB)]
 
 
 @pytest.mark.parametrize("option", ["--cluster-key", "--tls-certificates"])

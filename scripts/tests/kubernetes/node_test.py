@@ -60,8 +60,14 @@ def test_writes_go_on_through_restarts_and_an_outage(cluster, boot, monkeypatch,
     start_writer(guest, path)
 
     guest.kill_plugin()
-    if host_pid:  # the device then needs neither the plugin nor its Secret
-        guest.run("mv /key /key.away")
+    if host_pid:  # the device then needs neither the plugin nor its Secret, and a wrong key does not reach it
+        subprocess.run([BINARIES / "dog", "security", "key", key.with_name("wrong")], check=True)
+        guest.run(f"mv /key /key.away && echo {key.with_name('wrong').read_bytes().hex()} | xxd -r -p >/key && "
+                  "chmod 600 /key")
+        guest.start_plugin()
+        with pytest.raises(Refused, match="UNAUTHENTICATED.*Secret"):
+            guest.stage(volume, access)
+        guest.kill_plugin()
     else:
         guest.run("eventually eval '! grep -x sheepdog-map /proc/[0-9]*/comm | grep .'")
         guest.start_plugin(host_pid)
@@ -196,6 +202,8 @@ def test_a_larger_copy_has_the_synced_files_and_mounts_beside_its_source(cluster
             path = guest.mount(copy, how, readonly=True)
             guest.run(f"grep synced {path}/f && ! touch {path}/g")
             assert guest.stats(copy).usage[0].total > 500 * MIB
+            with pytest.raises(Refused, match="NOT_FOUND"):
+                guest.csi.NodeExpandVolume(volume_id=source, volume_path=path)
             guest.csi.NodeUnpublishVolume(volume_id=source, path=path)
             guest.csi.NodeUnstageVolume(volume_id=source, path=f"/disk/staged/{copy}")
             guest.run(f"ls {path}/f /disk/staged/{copy}/f /disk/{source}/f")  # the wrong IDs have changed nothing

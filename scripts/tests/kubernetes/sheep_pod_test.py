@@ -51,8 +51,10 @@ def start_until_ready(pods):
     wait_until("the pods to be ready", lambda: all(pod.probe("ready") for pod in pods))
 
 
-@pytest.fixture
-def pods(cluster):
+@pytest.fixture(params=["plain", "with-key"])
+def pods(cluster, request):
+    if request.param == "with-key":
+        request.getfixturevalue("cluster_key")
     made = [Pod(cluster, index) for index in range(3)]
     try:
         start_until_ready(made)
