@@ -11,7 +11,7 @@ if [[ -z ${SD_IN_NAMESPACES-} ]]; then
   "$SD_ROOT/scripts/toolchain/kubernetes-tools.sh"
   # shellcheck source=scripts/tools/guest.sh
   source "$SD_ROOT/scripts/tools/guest.sh"
-  can_boot || not_here "QEMU, busybox, cpio or a kernel is missing (scripts/setup.sh --long)"
+  { can_boot && command -v socat >/dev/null; } || not_here "QEMU, busybox, cpio, socat or a kernel is missing (scripts/setup.sh --long)"
 fi
 in_namespaces 'ip socat mkfs.xfs' "$@"
 
