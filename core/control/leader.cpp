@@ -180,11 +180,13 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
 // Only a leader that is certain to be the current one may reply. See docs/design/lost-state.md.
 void Leader::on_log_lost(Time now, NodeId node, Incarnation incarnation) {
   raft::Raft& raft = *context_.raft;
-  const cluster::Member* member = context_.state.member(node);  // a wrong seed may have led it to this cluster
-  if (!leads() || context_.state.level < rebuild_level || !member || member->up) return;
+  const cluster::Member* member = context_.state.member(node);
+  if (!leads() || context_.state.level < rebuild_level || (member && member->up)) return;
   if (applied_term_ != raft.term() || raft.config_index() > raft.commit_index()) return;
   if (raft.config().is_voter(node)) return change_vote(now, node, false);
   if (raft.quorum_contact(now) + context_.options.election_timeout_min / 2 <= now) return;
+  // It was removed for good, or a wrong seed has led it to this cluster. A reply without a group says so.
+  if (!member) return context_.send(node, peer::LogWrittenOff{incarnation});
   raft.write_off(node);
   context_.send(node, peer::LogWrittenOff{incarnation, raft.group(), raft.term(), raft.commit_index()});
 }

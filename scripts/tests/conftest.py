@@ -1,6 +1,7 @@
-"""The fixture that all pytest tests of real programs share."""
+"""The fixtures that pytest tests of real programs share."""
 import contextlib
 import os
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -8,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import ports
-from local_cluster import Cluster
+from local_cluster import BINARIES, Cluster
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
@@ -20,3 +21,12 @@ def cluster() -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory(prefix="sheepdog-", dir=os.environ.get("SD_TEST_DIR")) as directory:
         with ports.reserve() as reserved, contextlib.closing(Cluster(Path(directory), reserved)) as made:
             yield made
+
+
+@pytest.fixture
+def cluster_key(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A new key file, which dog uses."""
+    key = cluster.directory / "cluster.key"
+    subprocess.run([BINARIES / "dog", "security", "key", key], check=True)
+    monkeypatch.setenv("SHEEPDOG_CLUSTER_KEY", str(key))
+    return key

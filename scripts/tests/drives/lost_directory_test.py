@@ -40,6 +40,18 @@ def test_the_data_drives_keep_their_only_copies(cluster, store):
     assert all(client.pread(4096, offset) == b"d" * 4096 for offset in OFFSETS)
 
 
+def test_a_node_that_was_removed_for_good_is_told_so(cluster):
+    drives = [["--disks-only", "--disk", cluster.directory / f"drive{i}"] for i in range(4)]
+    first, *_, lost = cluster.start(4, "--journal-size", "32", "--poll-us", "0", each=drives)
+    first.dog("node", "drain", f"{HOST}:{lost.port}", "--wait")
+    lost.kill()
+    wait_until("its removal", lambda: len(first.dog("node", "list")) == 3)
+    shutil.rmtree(lost.directory)
+    command = [BINARIES / "sheep", "-b", HOST, "-p", lost.port, *lost.options, "--rebuild-directory", lost.directory]
+    result = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == 3 and "does not know the node" in result.stdout + result.stderr
+
+
 def test_drives_without_a_label_give_no_identity(cluster):
     directory = cluster.directory / "node"
     command = [BINARIES / "sheep", "-b", HOST, "-p", cluster.ports[0], "--seed", f"{HOST}:{cluster.ports[2]}",

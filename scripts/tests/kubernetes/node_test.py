@@ -41,7 +41,7 @@ def test_csi_sanity(cluster, boot):
         output = guest.run("csi-sanity --ginkgo.no-color --csi.endpoint /run/csi.sock --csi.mountdir /disk/target "
                            f"--csi.stagingdir /disk/staged --csi.testvolumeaccesstype {access}")
         print(output[-200:])
-        assert " 0 Failed" in output and " 0 Passed" not in output
+        assert "89 Passed | 0 Failed" in output  # it skips the tests of a capability that is not advertised
     guest.run(NOTHING_MAPPED)
 
 
