@@ -50,8 +50,12 @@ Session::Session(const ClusterAccess& access)
   auto probe = client_.call(client::VdiUnregisterHolder{}, {}, retry_);
   const auto is_used = [&](const auto& node) { return fmt::format("{}:{}", node.host, node.port) == client_.where(); };
   const auto used = [&] { return std::ranges::find_if(access.nodes, is_used) - access.nodes.begin(); };
-  // A reinstalled host may run a node that has not joined the others.
-  for (auto left = access.nodes.size(); --left > 0 && !probe && probe.error().code == SdError::wait_for_format;) {
+  // One listed node may be unformatted, or have another key or release. The client has already skipped busy ones.
+  const auto refused = [&] {
+    return !probe && probe.error().code && probe.error().code != SdError::no_vdi &&
+           probe.error().code != SdError::again;
+  };
+  for (std::size_t asked = 1; asked < access.nodes.size() && refused(); ++asked) {
     client_ = client_from(used() + 1, access, keys_);
     probe = client_.call(client::VdiUnregisterHolder{}, {}, retry_);
   }

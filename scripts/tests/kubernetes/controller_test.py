@@ -106,12 +106,15 @@ def test_sizes_and_the_capacity_follow_the_capability(cluster, csi):
         assert (csi.GetCapacity(volume_capabilities=[access]).available_capacity > 0) == supported
 
 
-def test_a_listed_node_outside_the_cluster_is_skipped(cluster, start_controller):
+@pytest.mark.parametrize("has_key", [False, True])
+def test_a_listed_node_outside_the_cluster_is_skipped(cluster, start_controller, request, monkeypatch, has_key):
     cluster.start(1, *LIGHT)
-    alone = Node(cluster.directory / "alone", cluster.ports[2], cluster.ports[4], list(LIGHT))
+    key = ["--cluster-key", request.getfixturevalue("cluster_key")] if has_key else []
+    monkeypatch.delenv("SHEEPDOG_CLUSTER_KEY", raising=False)
+    alone = Node(cluster.directory / "alone", cluster.ports[2], cluster.ports[4], [*LIGHT, *key])
     cluster.nodes.insert(0, alone)
     alone.start()
-    with refused("UNAVAILABLE.*not formatted"):
+    with refused("UNAUTHENTICATED" if has_key else "UNAVAILABLE.*not formatted"):
         start_controller("-a", f"{HOST}:{alone.port}").create("a")
     assert start_controller("-a", cluster.addresses()).create("a") == "csi-a"
 
