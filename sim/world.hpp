@@ -22,6 +22,10 @@
 #include "sim/machines/network.hpp"
 #include "sim/trace_hash.hpp"
 
+namespace sd::cluster {
+class State;
+}
+
 namespace sd::sim {
 
 class NodeMachine;
@@ -117,8 +121,9 @@ class World {
   void member_died();     // likewise, if what it alone remembered may have been the last of it
   // Every node runs, knows the same configuration, serves, and no object lacks a copy.
   bool clean() const;
+  const cluster::State& newest_state() const;  // among the running nodes; empty if none has one
+  std::uint32_t spare_copies() const;          // how many copies or strips every object can lose
   // as clean, and no share of the data waits for a member that is away: as many may be lost as the copies allow for
-  std::uint32_t spare_copies() const;  // how many copies or strips every object can lose
   bool redundant() const;
   bool all_up() const;  // as clean, but some copies may have yet to be made
   // Of a clean one: nobody stores what belongs elsewhere, and where blocks rot the scrub has read everything since.

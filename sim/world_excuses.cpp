@@ -33,17 +33,22 @@ bool is_current(const cluster::State& state, NodeId node) {
 
 }  // namespace
 
+const cluster::State& World::newest_state() const {
+  static const cluster::State none;
+  const cluster::State* newest = &none;
+  for (const auto& machine : nodes)
+    if (machine->running() && machine->node()->state().applied > newest->applied) newest = &machine->node()->state();
+  return *newest;
+}
+
 std::uint32_t World::spare_copies() const { return spare_copies_of(nodes.front()->node()->state()); }
 
 void World::watch_circumstances() {
-  const cluster::State* state = nullptr;
-  for (const auto& machine : nodes)
-    if (machine->running() && (!state || machine->node()->state().applied > state->applied))
-      state = &machine->node()->state();
-  if (!state || state->epochs.empty()) return;
+  const cluster::State& state = newest_state();
+  if (state.epochs.empty()) return;
   // The history can close without a paused or unreachable node, if that node has no objects yet.
   const bool is_whole =
-      state->epochs.size() == 1 && std::ranges::all_of(state->epochs.back().members, &cluster::RingMember::up);
+      state.epochs.size() == 1 && std::ranges::all_of(state.epochs.back().members, &cluster::RingMember::up);
   const bool all_there = is_whole && std::ranges::all_of(nodes, &NodeMachine::running);
   if (all_there) history_closed_at_ = now;
   if (now - history_closed_at_ >= long_wait) circumstances.long_absence_at = now + seconds(1);
@@ -54,12 +59,12 @@ void World::watch_circumstances() {
   for (std::uint32_t node = 0; node < config.nodes; ++node) {
     if (nodes[node]->disk.config.capacity != config.disk.capacity) circumstances.note_shortage(now);
     if (node >= config.nodes - config.gateways ||
-        (nodes[node]->running() && is_current(*state, nodes[node]->standing().id)))
+        (nodes[node]->running() && is_current(state, nodes[node]->standing().id)))
       continue;
     circumstances.damage.note_absent(node, now, now + milliseconds(100));
     ++absent;
   }
-  if (absent > 0 && std::exchange(spares_seen_at_, state->applied) != state->applied) spares_ = spare_copies_of(*state);
+  if (absent > 0 && std::exchange(spares_seen_at_, state.applied) != state.applied) spares_ = spare_copies_of(state);
   if (absent > spares_) circumstances.too_few_until = now + seconds(1);
   constexpr FaultSet bad_data =
       damaging_faults & ~bit(FaultClass::sync_error) & ~bit(FaultClass::journal_rot) & ~bit(FaultClass::block_rot);

@@ -98,7 +98,7 @@ void Endurance::impair() {
 
 // A pin orders that all requests cross that node's link, as if the guests were attached there.
 void Endurance::unpin_from(MachineId node) {
-  const cluster::State& state = newest_state();
+  const cluster::State& state = world_.newest_state();
   std::vector<cluster::SetVdi> commands;
   for (const auto& [vid, vdi] : state.vdis)
     if (const cluster::Pin* pin = cluster::pin_of(state, vdi); pin && pin->node == world_.nodes[node]->standing().id)
@@ -137,7 +137,7 @@ bool Endurance::poll() {
 
 // A node counts as flapping from its third return on. Until then each return has to be detected as a new fault.
 void Endurance::note_rejoin() {
-  const bool writes = std::ranges::any_of(newest_state().members, [&](const auto& each) {
+  const bool writes = std::ranges::any_of(world_.newest_state().members, [&](const auto& each) {
     return each.second.address == NodeMachine::address_of(victims_.front()) && each.second.takes_writes();
   });
   const bool returned = writes && !victim_writes_;
@@ -206,17 +206,9 @@ MachineId Endurance::far_end() const { return (victims_.front() + 1) % world_.co
 
 bool Endurance::is_victim(MachineId node) const { return std::ranges::find(victims_, node) != victims_.end(); }
 
-const cluster::State& Endurance::newest_state() const {
-  static const cluster::State none;
-  const cluster::State* newest = &none;
-  for (const auto& machine : world_.nodes)
-    if (machine->running() && machine->node()->state().applied > newest->applied) newest = &machine->node()->state();
-  return *newest;
-}
-
 // How many losses the weakest of the guests' VDIs survives.
 std::uint32_t Endurance::parity() const {
-  const cluster::State& state = newest_state();
+  const cluster::State& state = world_.newest_state();
   std::uint32_t least = world_.config.copies - 1;
   for (std::uint32_t i = 0; i < world_.config.vdis; ++i)
     if (const cluster::Vdi* vdi = state.find("vol" + std::to_string(i)))
@@ -232,7 +224,7 @@ std::uint32_t Endurance::other_voters() const {
 
 // In some epoch that still counts, too few replicas were on nodes that are available now and have not restarted since.
 bool Endurance::history_needs_victims() const {
-  const cluster::State& state = newest_state();
+  const cluster::State& state = world_.newest_state();
   return std::ranges::any_of(state.epochs, [&](const cluster::EpochRecord& epoch) {
     std::set<std::uint32_t> zones, lacking;
     for (const cluster::RingMember& member : epoch.members) {

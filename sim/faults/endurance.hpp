@@ -48,7 +48,6 @@ class Endurance {
   void on_answer(std::size_t index, bool ok);
   MachineId far_end() const;
   bool is_victim(MachineId node) const;
-  const cluster::State& newest_state() const;
   std::uint32_t parity() const;
   std::uint32_t other_voters() const;
   bool history_needs_victims() const;

@@ -541,14 +541,11 @@ static bool misses_a_disk(const World& world) {
 
 // While nodes are away or recovery runs, if the log shows every fault, and every object can lose one more copy.
 bool Faults::may_lose_drive_too() const {
-  const cluster::State* state = nullptr;
-  for (const auto& machine : world_.nodes)
-    if (machine->running() && (!state || machine->node()->state().applied > state->applied))
-      state = &machine->node()->state();
-  if (!state || state->level < ranges_level || world_.redundant() || any_active(bit(FaultClass::disk_loss)) ||
+  const cluster::State& state = world_.newest_state();
+  if (state.level < ranges_level || world_.redundant() || any_active(bit(FaultClass::disk_loss)) ||
       (world_.config.faults & (damaging_faults | bit(FaultClass::full) | bit(FaultClass::tight))) != 0)
     return false;
-  auto up = std::ranges::count_if(state->members, [](const auto& each) { return each.second.up; });
+  auto up = std::ranges::count_if(state.members, [](const auto& each) { return each.second.up; });
   for (const auto& machine : world_.nodes) {
     if (!machine->running()) continue;
     const NodeStatus status = machine->node()->status(machine->local_time());
@@ -557,13 +554,13 @@ bool Faults::may_lose_drive_too() const {
              (fault.targets == 0 || (fault.targets >> machine->id() & 1));
     };
     if (status.misses_disk || machine->stopping() || std::ranges::any_of(active_, is_hit)) return false;
-    up -= state->is_up(status.id, status.incarnation);
+    up -= state.is_up(status.id, status.incarnation);
   }
-  const cluster::Placement placement(*state);
-  return up == 0 && std::ranges::all_of(state->kinds(), [&](const cluster::Vdi* kind) {
+  const cluster::Placement placement(state);
+  return up == 0 && std::ranges::all_of(state.kinds(), [&](const cluster::Vdi* kind) {
            return std::ranges::all_of(std::array{Oid::data(0, 0), Oid::inode(0)}, [&](Oid oid) {
              const Redundancy redundancy = kind->redundancy(oid);
-             return cluster::fewest_intact(*state, placement.of(kind->pool).periods(), redundancy) > redundancy.data;
+             return cluster::fewest_intact(state, placement.of(kind->pool).periods(), redundancy) > redundancy.data;
            });
          });
 }

@@ -171,15 +171,6 @@ void NodeMachine::wipe() {
   give_seeds();
 }
 
-// For good, in the newest state that a running node has.
-static bool is_removed(const World& world, NodeId node) {
-  const cluster::State* newest = nullptr;
-  for (const auto& machine : world.nodes)
-    if (machine->running() && (!newest || machine->node()->state().applied > newest->applied))
-      newest = &machine->node()->state();
-  return newest && !newest->member(node);
-}
-
 void NodeMachine::lose_directory() {
   world_.trace(name_, "gets a new data directory");
   disk.wipe(0);
@@ -496,7 +487,8 @@ void NodeMachine::after_step(unsigned kind, ShardIndex index) {
     world_.checkers->after_step(*this, steps_);
   }
   if (!node_->fatal().empty()) {
-    const bool removed = node_->fatal().contains("does not know the node") && is_removed(world_, standing().id);
+    const bool removed =
+        node_->fatal().contains("does not know the node") && !world_.newest_state().member(standing().id);
     if (!removed) world_.checkers->on_fatal(*this);
     ++options_.boot;  // see runtime/node/boot_mark.hpp
     die(false);
