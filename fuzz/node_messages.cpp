@@ -395,6 +395,14 @@ class World {
     relayed.from = fill_.number();
     say(relayed);
   }
+  void say_about_rebuilds_or_shards() {
+    switch (fill_.byte() % 4) {
+      case 0: return say_some<peer::LogLost>();
+      case 1: return say_some<peer::LogWrittenOff>();
+      case 2: return say_some<peer::NotAMember>();
+      default: return say_some<peer::FromShard>();
+    }
+  }
   void answer_forward() {
     if (asked_forwards_.empty()) return;
     const peer::GatewayRequest& request = asked_forwards_[fill_.byte() % asked_forwards_.size()];
@@ -474,7 +482,7 @@ class World {
 
   void step() {
     learn();
-    switch (fill_.byte() % 21) {
+    switch (fill_.byte() % 22) {
       case 0: return say_some<peer::Hello>();
       case 1: return say_some<peer::RaftFrame>();
       case 2: return say_some<peer::JoinRequest>();
@@ -496,6 +504,7 @@ class World {
       case 18: return fill_.byte() & 1 ? be_honest() : ask_as_client();
       case 19: return pass(milliseconds(fill_.byte() * 8));
       case 20: return say_about_retries_or_links();
+      case 21: return say_about_rebuilds_or_shards();
     }
   }
 

@@ -150,7 +150,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::release_trimmed, SimBug::entry_before_object, SimBug::keep_trimmed,
     SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address,
     SimBug::punch_seen, SimBug::punch_unflushed, SimBug::fill_every_child, SimBug::read_moved_blocks,
-    SimBug::shortcut_skips_blocks, SimBug::detach_early,
+    SimBug::shortcut_skips_blocks, SimBug::detach_early, SimBug::keep_early_handshakes,
     SimBug::name_taken_twice, SimBug::pool_default_takes_all, SimBug::pool_service_skips_charge};
 
 // Only runs with --protection reach these.

@@ -230,6 +230,7 @@
   X(read_from_slow, "reads go to a replica that is known to be slow")                                                 \
   X(no_readmission_backoff, "the delay before a readmission does not grow")                                           \
   X(readmit_without_trial, "a sidelined member returns without having carried data")                                  \
+  X(keep_early_handshakes, "connections from before a node knew its Raft group stay open")                            \
   X(keep_old_address, "a member is called at its address in the log, although its next incarnation names another")    \
   X(keep_trimmed, "an object that trims have emptied is never removed")                                               \
   X(remove_with_data, "a trimmed object is removed although it still holds data")                                     \

@@ -50,10 +50,9 @@ Incarnation AddressBook::known_incarnation(const cluster::State& state, NodeId n
   return member ? member->incarnation : 0;
 }
 
-void AddressBook::introduced(NodeId node, Incarnation incarnation, const std::vector<Incarnation>& earlier,
-                             const Endpoint& client) {
+void AddressBook::introduced(NodeId node, Incarnation incarnation, const Endpoint& client) {
   if (introduced_.size() < limits::max_members || introduced_.contains(node))
-    introduced_[node] = {incarnation, earlier, false, client, 0};
+    introduced_[node] = {incarnation, false, client, 0};
   hear(node, client);
 }
 
@@ -69,11 +68,6 @@ void AddressBook::ended(NodeId node, Incarnation incarnation) {
 std::optional<Incarnation> AddressBook::over(NodeId node) const {
   const auto at = introduced_.find(node);
   return at != introduced_.end() && at->second.over ? std::optional(at->second.incarnation) : std::nullopt;
-}
-
-std::vector<Incarnation> AddressBook::past_of(NodeId node) const {
-  const auto at = introduced_.find(node);
-  return at == introduced_.end() ? std::vector<Incarnation>{} : at->second.earlier;
 }
 
 std::string_view AddressBook::check_state() const {

@@ -6,7 +6,6 @@
 #include <map>
 #include <optional>
 #include <string_view>
-#include <vector>
 
 #include "core/base/ids.hpp"
 #include "core/cluster/state.hpp"
@@ -31,15 +30,12 @@ class AddressBook {
   // The incarnation of a member by the newest entry that is known, committed or not; 0: none.
   Incarnation known_incarnation(const cluster::State& state, NodeId node) const;
 
-  // A node introduced itself with these earlier incarnations.
-  void introduced(NodeId node, Incarnation incarnation, const std::vector<Incarnation>& earlier,
-                  const Endpoint& client);
+  // The node has completed a handshake.
+  void introduced(NodeId node, Incarnation incarnation, const Endpoint& client);
   // Since the previous call, a leader has had time to remove members that are gone. A member that is still up is
   // therefore alive, and a later incarnation that was known by then runs on a copy of its data directory.
   void trust_state();
   void forget_introduction(NodeId node) { introduced_.erase(node); }
-  // What it said then; empty if nothing.
-  std::vector<Incarnation> past_of(NodeId node) const;
   // The process of that incarnation is over: see Peers::on_ended.
   void ended(NodeId node, Incarnation incarnation);
   // The incarnation that introduced itself last, if it is over.
@@ -52,7 +48,6 @@ class AddressBook {
   std::map<NodeId, Endpoint> heard_;
   struct Introduced {
     Incarnation incarnation = 0;
-    std::vector<Incarnation> earlier;
     bool over = false;
     Endpoint address;     // client port
     unsigned doubts = 0;  // calls of trust_state() since the handshake, up to 2

@@ -42,10 +42,9 @@ enum class Stage : std::uint8_t {
 struct Effects {
   raft::Effects raft;  // of it only `disk` is left for the caller
   std::vector<LogLine> log;
-  std::string fatal;            // the log cannot be followed any further; empty if it can
-  bool hurry = false;           // tick as soon as possible
-  bool removed = false;         // this node was a member and was removed; it may have joined again since
-  bool introduce_anew = false;  // no connection goes on as one of the log that was
+  std::string fatal;     // the log cannot be followed any further; empty if it can
+  bool hurry = false;    // tick as soon as possible
+  bool removed = false;  // this node was a member and was removed; it may have joined again since
   // How the state has changed, for its copies: by these entries of the log, or else as a whole.
   std::vector<std::pair<std::uint64_t, std::optional<cluster::Command>>> applied;
   bool replaced = false;

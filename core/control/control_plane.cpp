@@ -301,16 +301,17 @@ void ControlPlane::on_log_lost(Time now, NodeId from, const peer::LogLost& reque
 
 void ControlPlane::on_log_written_off(Time now, const peer::LogWrittenOff& reply) {
   if (!running() || !context_.awaits_write_off() || reply.incarnation != context_.identity.incarnation()) return;
-  if (reply.group == 0) {
-    context_.fx.fatal =
-        "the seeds' cluster does not know the node on these drives; check --seed. If the node was drained or replaced, "
-        "confirm that `dog cluster check` passes, then start it with an empty data directory and empty drives, "
-        "without --rebuild-directory";
-    return;
-  }
-  if (reply.term == 0 || (group() != 0 && group() != reply.group)) return;
+  if (reply.group == 0 || reply.term == 0 || (group() != 0 && group() != reply.group)) return;
   context_.written_off_at = reply.committed;
   context_.raft->resume(now, reply.group, reply.term, context_.fx.raft);
+}
+
+void ControlPlane::on_not_a_member(const peer::NotAMember& reply) {
+  if (!running() || !context_.awaits_write_off() || reply.incarnation != context_.identity.incarnation()) return;
+  context_.fx.fatal =
+      "the seeds' cluster does not know the node on these drives; check --seed. If the node was drained or replaced, "
+      "confirm that `dog cluster check` passes, then start it with an empty data directory and empty drives, "
+      "without --rebuild-directory";
 }
 
 bool ControlPlane::has_log() const {
@@ -389,7 +390,6 @@ void ControlPlane::found_anew(Time now) {
   context_.state.encode(bytes);
   raft.found_anew(now, group, index, std::move(bytes), context_.fx.raft);
   lease_.give_up();
-  context_.fx.introduce_anew = true;
 }
 
 // --- For operators and checkers

@@ -63,6 +63,7 @@ class ControlPlane {
   void on_join_request(Time now, peer::JoinRequest request);
   void on_log_lost(Time now, NodeId from, const peer::LogLost& request);
   void on_log_written_off(Time now, const peer::LogWrittenOff& reply);
+  void on_not_a_member(const peer::NotAMember& reply);
   void on_lease_request(Time now, NodeId from, peer::LeaseRequest&& request);
   void on_lease_grant(Time now, NodeId from, const peer::LeaseGrant& grant);
   void on_propose(Time now, NodeId from, peer::Propose&& proposal);

@@ -185,8 +185,7 @@ void Leader::on_log_lost(Time now, NodeId node, Incarnation incarnation) {
   if (applied_term_ != raft.term() || raft.config_index() > raft.commit_index()) return;
   if (raft.config().is_voter(node)) return change_vote(now, node, false);
   if (raft.quorum_contact(now) + context_.options.election_timeout_min / 2 <= now) return;
-  // It was removed for good, or a wrong seed has led it to this cluster. A reply without a group says so.
-  if (!member) return context_.send(node, peer::LogWrittenOff{incarnation});
+  if (!member) return context_.send(node, peer::NotAMember{incarnation});
   raft.write_off(node);
   context_.send(node, peer::LogWrittenOff{incarnation, raft.group(), raft.term(), raft.commit_index()});
 }

@@ -56,7 +56,6 @@ void Node::Impl::settle_control(Time now, Effects& fx) {
   if (workers.any()) publish(now);
   take_control_effects(now, fx);
   if (changed) state_changed(now, fx);
-  if (std::exchange(control.effects().introduce_anew, false)) peers.introduce_anew(now, fx);
   if (vdis.nbd.waits()) vdis.resolve_clients(fx);
   if (changed && phase == Phase::running) vdis.guests.tick(now, fx);
   if (fronts.clients.waits()) fronts.clients.tick(now, fx);
@@ -177,6 +176,7 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   const std::uint64_t space_left = store->space_left();
   replica->set_full(space_left < options.reserve_bytes);
   replica->set_nearly_full(space_left < storage.keep_free());
+  peers.follow_group(now, fx);
   peers.flush_outbox(now, fx);
   advance_stop(now);
   if (storage.end_step(phase >= Phase::running, fx)) due.housekeeping = std::min(due.housekeeping, now);
@@ -208,6 +208,8 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     control.on_log_lost(now, node, *lost);
   } else if (auto* written_off = std::get_if<peer::LogWrittenOff>(&message)) {
     control.on_log_written_off(now, *written_off);
+  } else if (auto* refusal = std::get_if<peer::NotAMember>(&message)) {
+    control.on_not_a_member(*refusal);
   } else if (auto* lease = std::get_if<peer::LeaseRequest>(&message)) {
     control.on_lease_request(now, node, std::move(*lease));
   } else if (auto* grant = std::get_if<peer::LeaseGrant>(&message)) {

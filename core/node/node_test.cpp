@@ -17,8 +17,7 @@ class Starting {
   Starting() : node_(options(), pool_, 1) { node_.start(now_, fx_); }
 
   bool run(std::size_t operations) {
-    for (; operations > 0 && step(); --operations) {
-    }
+    advance(operations);
     node_.stop(now_, fx_);
     while (!node_.stopped() && step()) {
     }
@@ -32,8 +31,7 @@ class Starting {
 
   // Another node sends these bytes one by one. For each: did it reach a machine?
   std::vector<bool> hear(std::string_view bytes) {
-    while (!node_.status(now_).open && step()) {
-    }
+    open();
     const StreamId stream = node_.on_accept(now_, Service::peer, fx_);
     std::vector<bool> reached;
     for (const char byte : bytes) {
@@ -42,6 +40,34 @@ class Starting {
     }
     return reached;
   }
+
+  void advance(std::size_t operations) {
+    for (; operations > 0 && step(); --operations) {
+    }
+  }
+  void open() {
+    while (!node_.status(now_).open && step()) {
+    }
+  }
+
+  StreamId connect(std::uint64_t group, Incarnation incarnation = 1, std::vector<Incarnation> earlier = {}) {
+    peer::Hello hello;
+    hello.group = group;
+    hello.node = 7;
+    hello.incarnation = incarnation;
+    hello.earlier = std::move(earlier);
+    hello.address = Endpoint::v4(127, 0, 0, 1, 7002);
+    std::string frame;
+    peer::encode(hello, frame);
+    const StreamId stream = node_.on_accept(now_, Service::peer, fx_);
+    for (const char byte : frame) {
+      node_.receive_buffer(stream).front() = static_cast<std::byte>(byte);
+      node_.on_received(now_, stream, 1, fx_);
+    }
+    return stream;
+  }
+  void disconnect(StreamId stream) { node_.on_closed(now_, stream, fx_); }
+  bool has_closed(StreamId stream) const { return std::ranges::count(fx_.close, stream) > 0; }
 
  private:
   static NodeOptions options() {
@@ -79,6 +105,26 @@ TEST(Node, StopsWheneverItIsToldTo) {
     Starting node;
     EXPECT_TRUE(node.run(operations)) << "told after " << operations << " operations";
   }
+}
+
+TEST(Node, KeepsNoConnectionFromAnotherClusterWheneverItArrives) {
+  for (std::size_t operations = 0; operations < 120; ++operations) {
+    Starting node;
+    node.advance(operations);
+    const StreamId stream = node.connect(99);
+    node.open();
+    EXPECT_TRUE(node.has_closed(stream)) << "connected after " << operations << " operations";
+  }
+}
+
+TEST(Node, AcceptsTheOriginalAgainOnceItsCopyHasDisconnected) {
+  Starting node;
+  node.open();
+  const StreamId copy = node.connect(0, 2, {1});
+  EXPECT_FALSE(node.has_closed(copy));
+  EXPECT_TRUE(node.has_closed(node.connect(0, 1)));
+  node.disconnect(copy);
+  EXPECT_FALSE(node.has_closed(node.connect(0, 1)));
 }
 
 TEST(Node, OnlyTheLastByteOfAPeersMessageReachesAMachine) {

@@ -234,7 +234,21 @@ Endpoint Peers::up_elsewhere(Time now, const peer::Hello& hello) const {
   return elsewhere ? member->address : Endpoint{};
 }
 
+// Only open connections count: the later incarnation may have run on a copy of the directory, beside the earlier one.
+std::vector<Incarnation> Peers::past_of(NodeId node) const {
+  std::vector<Incarnation> past;
+  for (const auto& [stream, in] : in_)
+    if (in.hello && in.hello->node == node && in.ignored_until == 0)
+      past.insert(past.end(), in.hello->earlier.begin(), in.hello->earlier.end());
+  return past;
+}
+
 bool Peers::introduce(Time now, StreamId stream, InLink& in, const peer::Hello* hello, StreamEffects& fx) {
+  // Checking a handshake takes this node's identity and log. The sender reconnects.
+  if (!control_.ready() && !SD_BUG(keep_early_handshakes)) {
+    drop(stream, fx);
+    return false;
+  }
   const cluster::State& state = control_.state();
   if (hello) {
     const std::string why = access::why_not_node(in.who, hello->node, hello->channel, takes_plain());
@@ -245,7 +259,7 @@ bool Peers::introduce(Time now, StreamId stream, InLink& in, const peer::Hello* 
     }
   }
   control::AddressBook& book = control_.book();
-  const auto past = hello ? book.past_of(hello->node) : std::vector<Incarnation>{};
+  const auto past = hello ? past_of(hello->node) : std::vector<Incarnation>{};
   const bool twin =
       hello && hello->node == identity_.id() && hello->incarnation != identity_.incarnation();  // not this process
   const peer::Listener self{identity_.id(),
@@ -261,7 +275,7 @@ bool Peers::introduce(Time now, StreamId stream, InLink& in, const peer::Hello* 
   std::string why;
   const peer::Welcome answer = peer::welcome(self, hello, why);
   if (answer == peer::Welcome::yes) {
-    book.introduced(hello->node, hello->incarnation, hello->earlier, hello->address);
+    book.introduced(hello->node, hello->incarnation, hello->address);
     // After a power cut, nothing else ends the connections of its earlier processes soon.
     for (auto at = in_.begin(); at != in_.end();) {
       const auto& [other, link] = *at++;
@@ -319,6 +333,17 @@ void Peers::turn_away_misfits(StreamEffects& fx) {
   for (const StreamId stream : misfits) drop(stream, fx);
 }
 
+void Peers::follow_group(Time now, StreamEffects& fx) {
+  const std::pair groups(control_.group(), control_.state().replaced_group);
+  if (std::exchange(groups_, groups) == groups || SD_BUG(keep_early_handshakes)) return;
+  links_for(fx).introduce_anew(now);
+  data_links_.introduce_anew(now);
+  for (auto at = in_.begin(); at != in_.end();)
+    if (const auto& [stream, link] = *at++; link.hello) drop(stream, fx);
+  check_shard_links(fx);
+  greet_at_ = 0;
+}
+
 // An incarnation that this disk has seen, or that is beyond what its list goes back to, will be named to whoever asked
 // for it: each other node may go by another one, since their logs are not equally far. Any other incarnation means that
 // this disk is older than what was done in it.
@@ -339,6 +364,15 @@ void Peers::on_known_incarnation(Time now, Incarnation incarnation, const Endpoi
            std::to_string(starts_of(incarnation)) +
            ", which this directory has no record of. It may have been restored from a backup or an image" +
            rejoin_advice();
+}
+
+std::string_view Peers::check_state() const {
+  const std::uint64_t group = control_.group();
+  for (const auto& [stream, in] : in_)
+    if (in.hello && group != 0 && in.hello->group != 0 && in.hello->group != group)
+      return "no accepted connection is from another Raft group";
+  const std::string_view why = links_.check_state();
+  return why.empty() ? data_links_.check_state() : why;
 }
 
 }  // namespace sd

@@ -77,6 +77,9 @@ class Peers final : public StreamHandler, private Links::Transport {
   void turn_away_old_disks(Time now);
   // Those whose programs cannot do the cluster's level, which has just been raised.
   void turn_away_misfits(StreamEffects& fx);
+  // Handshakes in both directions are valid only for the Raft group that this node had at the time. Restarts all
+  // connections if that has changed: the node has founded or joined a cluster, or a recovery was forced.
+  void follow_group(Time now, StreamEffects& fx);
   // This node is known there by that incarnation.
   void on_known_incarnation(Time now, Incarnation incarnation, const Endpoint& from, StreamEffects& fx);
 
@@ -90,10 +93,6 @@ class Peers final : public StreamHandler, private Links::Transport {
   }
   // Who has proved to be at the other end; null: nobody has, or there is no such connection.
   const access::Principal* other_end(StreamId stream) const;
-  void introduce_anew(Time now, StreamEffects& fx) {
-    links_for(fx).introduce_anew(now);
-    data_links_.introduce_anew(now);
-  }
   Links& links() { return links_; }
   void watch_links(Time now, StreamEffects& fx);
   const std::vector<peer::Detours::Detour>& cut_links() const { return cut_links_; }
@@ -109,10 +108,7 @@ class Peers final : public StreamHandler, private Links::Transport {
   bool has_data_plane() const { return data_address_.port != 0; }
   std::size_t reached_by_datagrams() const;
   const std::string& fatal() const { return fatal_; }  // why this node has to stop; empty if it has not
-  std::string_view check_state() const {
-    const std::string_view why = links_.check_state();
-    return why.empty() ? data_links_.check_state() : why;
-  }
+  std::string_view check_state() const;
 
  private:
   struct Dialled {
@@ -168,6 +164,7 @@ class Peers final : public StreamHandler, private Links::Transport {
   bool send_by_datagrams(Time now, NodeId to, const peer::Message& message, StreamEffects& fx);
   // False: the connection is closed.
   bool introduce(Time now, StreamId stream, InLink& in, const peer::Hello* hello, StreamEffects& fx);
+  std::vector<Incarnation> past_of(NodeId node) const;
   Endpoint up_elsewhere(Time now, const peer::Hello& hello) const;
   void turn_away(Time now, InLink& in, const peer::Hello& hello);
   void drop(StreamId stream, StreamEffects& fx);
@@ -214,7 +211,8 @@ class Peers final : public StreamHandler, private Links::Transport {
   Time greet_at_ = 0;                           // a node of another cluster, not before
   StreamEffects* fx_ = nullptr;                 // of the current call of `links_`
   std::string fatal_;
-  Time report_old_release_at_ = 0;  // not before
+  std::pair<std::uint64_t, std::uint64_t> groups_;  // current and replaced, as of follow_group()
+  Time report_old_release_at_ = 0;                  // not before
 };
 
 }  // namespace sd

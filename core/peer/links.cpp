@@ -181,6 +181,7 @@ void Links::introduce_anew(Time now, Incarnation asked_for) {
     OutLink& link = *each;
     if (asked_for != 0) link.incarnation_asked_for = asked_for;
     begin_again(now, link);
+    link.retry_at = now;  // no backoff: nothing has failed
   }
 }
 

@@ -132,6 +132,13 @@ struct LogWrittenOff {
   static void fields(auto& m, auto& f) { f(m.incarnation, m.group, m.term, m.committed); }
 };
 
+// The other reply: the node was removed for good, or a wrong seed has led it to this cluster.
+struct NotAMember {
+  Incarnation incarnation = 0;  // as in the request
+
+  static void fields(auto& m, auto& f) { f(m.incarnation); }
+};
+
 // Renews the sender's lease; `sent` is the sender's clock and comes back in the grant. Reports on the way: all disks
 // that the sender owned as of log index `recovered` are redundant in the epoch of then, and it holds no object any more
 // of the deleted disks `purged` (at most max_purged of them).
@@ -540,11 +547,11 @@ struct Relayed {
   }
 };
 
-using Message =
-    std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest, ObjectReply,
-                 GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse, TrialRequest, TrialReply,
-                 PermitRequest, PermitReply, QuietVdis, TrimsQuery, TrimsReply, HorizonQuery, HorizonPassed, Ping,
-                 Relayed, DigestRequest, DigestReply, ScanRequest, ScanReply, LogLost, LogWrittenOff, FromShard>;
+using Message = std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest,
+                             ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse,
+                             TrialRequest, TrialReply, PermitRequest, PermitReply, QuietVdis, TrimsQuery, TrimsReply,
+                             HorizonQuery, HorizonPassed, Ping, Relayed, DigestRequest, DigestReply, ScanRequest,
+                             ScanReply, LogLost, LogWrittenOff, FromShard, NotAMember>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 

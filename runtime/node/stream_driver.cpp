@@ -230,8 +230,10 @@ void StreamDriver::complain_of_seed(const Endpoint& dialed, std::string_view wha
 void StreamDriver::explain_closed_seed(const Endpoint& dialed) {
   if (!seed_report_due(dialed)) return;
   probe_old_release(io_, client_port_of(dialed), [this, dialed](bool old_release) {
-    report_seed(dialed, old_release ? "is incompatible: " + std::string(peer::to_string(peer::FrameError::old_release))
-                                    : "has closed the connection: it stopped, or it refused this node; see its log");
+    report_seed(dialed,
+                old_release
+                    ? "is incompatible: " + std::string(peer::to_string(peer::FrameError::old_release))
+                    : "has closed the connection: it is starting, has stopped, or refused this node; see its log");
   });
 }
 

@@ -132,7 +132,6 @@ def seeds(jobs: int, long: bool) -> Iterator[Step]:
                Load.ONE_CPU, ("build sim",))
     yield Step("sim read of an unregistered holder", f"{SIM} --seed 61000052 upgrade=0 vhost=0 holders=1 registers=1",
                Load.ONE_CPU, ("build sim",))
-    yield Step("sim rebuild of a removed node", f"{SIM} --seed 72402310 shards=4", Load.ONE_CPU, ("build sim",))
     yield Step("sim nfs, commit beside a refused write", f"{SERVICESIM} nfs --seed 2751", Load.ONE_CPU, ("build sim",))
 
 

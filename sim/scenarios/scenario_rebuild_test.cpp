@@ -66,6 +66,21 @@ TEST(RebuiltDirectory, KeepsTheNodeAndItsDrives) {
 
 TEST(RebuiltDirectory, SurvivesPowerLossesOnTheWay) { EXPECT_EQ(returns_as_the_same_node({.copies = 2}, 13), ""); }
 
+// The simulated operator follows the advice of the node's exit, and starts it with empty drives.
+TEST(RebuiltDirectory, OfARemovedNodeIsRefused) {
+  Scenario s(with_drives({.nodes = 4, .copies = 2}));
+  fill(s);
+  const NodeId id = s.status(3).id;
+  ASSERT_EQ(s.order(client::NodeDrain{id, true}), "");
+  ASSERT_TRUE(s.until([&] { return s.state(0).is_drained(id) && !s.status(3).voter; }));
+  lose_directory(s, 3);
+  ASSERT_TRUE(s.until([&] { return s.state(0).member(id) == nullptr; }));
+  s.start({3});
+  ASSERT_TRUE(s.until([&] { return s.serves(3); })) << s.trouble();
+  EXPECT_NE(s.status(3).id, id);
+  EXPECT_EQ(s.settle(), "");
+}
+
 TEST(RebuiltDirectory, HelpsNoOutdatedNodeToAMajority) {
   Scenario s(with_drives({}));
   fill(s);
