@@ -54,10 +54,13 @@ void convert_cluster(const Shape& shape, ExtentDrive to) {
   EXPECT_EQ(s.settle(), "");
 }
 
-TEST(ExtentDrives, ReplaceFileStoresOnline) { convert_cluster({.disks = 2, .vdis = 2}, {4u << 20, 64u << 20}); }
+// If other files crowd a drive, a drain needs room for all its objects at their full size.
+constexpr ExtentDrive roomy{4u << 20, 128u << 20};
+
+TEST(ExtentDrives, ReplaceFileStoresOnline) { convert_cluster({.disks = 2, .vdis = 2}, roomy); }
 
 TEST(ExtentDrives, ReplaceFileStoresOnlineWithErasureCoding) {
-  convert_cluster({.copies = 2, .data_strips = 2, .disks = 2, .vdis = 2, .loops = 2}, {4u << 20, 64u << 20});
+  convert_cluster({.copies = 2, .data_strips = 2, .disks = 2, .vdis = 2, .loops = 2}, roomy);
 }
 
 TEST(ExtentDrives, AreReplacedByFileStoresOnline) {

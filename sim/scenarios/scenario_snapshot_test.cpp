@@ -329,6 +329,7 @@ std::string reuse_a_number_behind_the_owner() {
   for (const char* tag : {"a", "b"}) {
     EXPECT_EQ(s.write(3, 0, 8), Scenario::Answer::ok);
     EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", tag}, 0), "");
+    EXPECT_TRUE(s.until([&] { return s.state(0).unsealed().empty(); }));  // or it may include the next write
   }
   EXPECT_EQ(s.owner(), 3u);
   s.reject({3}, {0, 1, 2});
