@@ -24,9 +24,16 @@ constexpr std::size_t longest_early_read = 64 << 10;
 bool same_directory(const FileId& a, const FileId& b) { return a.kind == b.kind && a.disk == b.disk; }
 
 // Rot stays within the redundancy of an extent store's log: it spares one copy of each block.
-bool is_spared_log_page(std::uint64_t file_bytes, std::uint64_t number) {
-  const std::uint64_t log_blocks = store_detail::extent_geometry(file_bytes).log_blocks;
-  return number < 2 * log_blocks && number / log_blocks != number % log_blocks / 2 % 2;
+bool is_spared_log_page(const journal::ExtentRoot& root, std::uint64_t number) {
+  if (number < root.first_log_block()) return false;
+  const std::uint64_t block = number - root.first_log_block();
+  return block < 2 * root.log_blocks && block / root.log_blocks != block % root.log_blocks / 2 % 2;
+}
+
+// After a drive has grown, its size no longer tells where the log is.
+journal::ExtentRoot stored_geometry(const SimDisk& disk, std::uint8_t drive, std::uint64_t file_bytes) {
+  const auto super = journal::decode_super(disk.peek({FileKind::journal, 0, 0, drive}, 0, journal::area_offset));
+  return super && super->extents ? *super->extents : store_detail::extent_geometry(file_bytes);
 }
 
 // Of a write.
@@ -714,9 +721,10 @@ SimDisk::PageId SimDisk::any_stored_page(FileKind kind, bool any_extent) {
   std::vector<std::pair<FileId, std::uint64_t>> candidates;
   for (const auto& [id, file] : files_) {
     if (id.kind != kind && id.kind != FileKind::extents) continue;
+    const auto root = id.kind == FileKind::extents ? stored_geometry(*this, id.disk, file.size) : journal::ExtentRoot{};
     file.pages.each([&](std::uint64_t number, const Page& page) {
       if (!page.current || page.dirty || number * page_size >= file.size) return;
-      if (id.kind == FileKind::extents && is_spared_log_page(file.size, number)) return;
+      if (is_spared_log_page(root, number)) return;
       if (any_extent || content_kind(id, page) == kind) candidates.emplace_back(id, number);
     });
   }
