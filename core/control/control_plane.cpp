@@ -12,6 +12,7 @@ namespace sd::control {
 namespace {
 constexpr Time shutdown_grace = milliseconds(1500);  // for the others to learn of it from the leader
 constexpr Time between_encoding_steps = microseconds(100);
+constexpr Time refusal_wait = seconds(3);  // enough for a peer to replace a dead connection and repeat its refusal
 }  // namespace
 
 // --- Life
@@ -43,6 +44,7 @@ void ControlPlane::run(Time now, Random& random) {
     return;
   }
   context_.stage = Stage::running;
+  lead_alone_at_ = now + refusal_wait;
   missed_at_ = now + 2 * context_.options.lease;
   raft::Raft& raft = *context_.raft;
   context_.book.read_log(raft);
@@ -64,8 +66,17 @@ void ControlPlane::leave() {
 
 // --- The log
 
+// The only voter needs no vote to lead, so it gives the learners time to tell it that its directory is stale.
+bool ControlPlane::awaits_refusal(Time now) const {
+  const raft::Raft& raft = *context_.raft;
+  if (now >= lead_alone_at_ || !raft.ready() || raft.leader() != 0) return false;
+  const raft::Config& config = raft.config();
+  return config.voters.size() == 1 && config.is_voter(context_.self()) && !config.learners.empty();
+}
+
 bool ControlPlane::settle(Time now) {
   raft::Raft& raft = *context_.raft;
+  if (awaits_refusal(now)) raft.abstain(true);
   raft::Effects& fx = context_.fx.raft;
   const std::uint64_t before = context_.state.applied;
   if (now >= encode_at_) compact(now);
@@ -190,7 +201,7 @@ void ControlPlane::on_raft(Time now, NodeId from, const peer::RaftFrame& frame) 
 // --- Steps
 
 void ControlPlane::tick(Time now) {
-  if (!context_.identity.has_lost_log()) context_.raft->abstain(false);
+  if (!context_.identity.has_lost_log()) context_.raft->abstain(awaits_refusal(now));
   ask_for_lease(now);
   leader_.note_election(now);
   if (const auto wanted = joining_.ask(now)) on_join_request(now, *wanted);

@@ -113,6 +113,7 @@ class ControlPlane {
  private:
   void apply(raft::Entry& entry, Time now);
   void compact(Time now);
+  bool awaits_refusal(Time now) const;
   void note_leader(Time now);
   void ask_for_lease(Time now);
   void send_lease_request(Time now);
@@ -133,6 +134,7 @@ class ControlPlane {
   NodeId noted_leader_ = 0;
   decltype(raft::Effects::messages) sending_;  // empty between calls
   Time missed_at_ = never;
+  Time lead_alone_at_ = never;
   Time exit_at_ = never;
   std::uint64_t found_group_ = 0;  // an operator's order: to be founded as soon as the log is applied
   struct {

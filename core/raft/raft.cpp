@@ -37,7 +37,7 @@ void Raft::load(Time now, Effects& out) {
   // It may have acknowledged a leader just before it stopped, and that leader counts on it.
   timer_.hear_leader(now);
   timer_.reset(now);
-  if (sole_voter()) campaign(now, false, out);
+  if (sole_voter() && config().learners.empty()) campaign(now, false, out);  // else the caller may want to abstain
 }
 
 void Raft::bootstrap(Time now, Effects& out) {

@@ -98,6 +98,36 @@ TEST(Members, ADrainedNodeCanBeTakenAwayWithoutLoss) {
   EXPECT_TRUE(s.read_all(0)) << s.trouble();
 }
 
+// It needs no vote to lead, so it must give the others time to refuse it.
+TEST(Members, AnOldImageOfTheOnlyVoterNeverLeads) {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    Scenario s({.nodes = 2, .copies = 1, .seed = seed});
+    ASSERT_EQ(s.order(client::NodeDrain{s.status(1).id, true}), "");
+    ASSERT_TRUE(s.until([&] { return !s.status(1).voter; }));
+    s.run(seconds(1));
+    s.cut_power({0});
+    const auto image = s.disk(0).image();
+    s.start({0});
+    ASSERT_TRUE(s.until([&] { return s.serves(0) && s.redundant(); })) << s.trouble();
+    s.run(seconds(1));
+    s.cut_power({0});
+    s.disk(0).restore(*image);
+    s.start({0});
+    ASSERT_TRUE(s.until([&] { return !s.machine(0).running() || s.status(0).leader; })) << s.trouble();
+    EXPECT_FALSE(s.machine(0).running()) << seed;
+  }
+}
+
+TEST(Members, TheOnlyVoterRestartsWithoutTheOthers) {
+  Scenario s({.nodes = 2, .copies = 1});
+  ASSERT_EQ(s.order(client::NodeDrain{s.status(1).id, true}), "");
+  ASSERT_TRUE(s.until([&] { return !s.status(1).voter; }));
+  s.run(seconds(1));
+  s.power_off_all();
+  s.start({0});
+  EXPECT_TRUE(s.until([&] { return s.serves(0); }, seconds(10))) << s.trouble();
+}
+
 // One of an object's two members was gone when the other went, so the object waits for that: by name, and not for ever.
 TEST(Members, WhoeverMayHoldWhatNobodyElseHasIsWaitedForUntilItIsGivenUp) {
   Scenario s({.nodes = 5, .copies = 2, .op_timeout = seconds(100)});
