@@ -76,6 +76,13 @@ void ScheduleChecker::on_report(const Transition& change, const cluster::FinishB
   const bool next_is_due = record.period_of(change.wall_s) != record.period ||
                            context_.now >= record.last_at + seconds(record.settings.every_s);
   if (finish.unreadable && next_is_due && !record.settings.policy.paused) run.may_go = true;
+  // If the hour's backup is abandoned, the next one must be kept in its place.
+  const auto is_abandoned = [&](const cluster::ScheduleRun& each) {
+    return each.id == finish.run && each.stage == cluster::ScheduleRun::Stage::expired;
+  };
+  if (finish.unreadable && run.hourly &&
+      std::ranges::any_of(change.after.schedules.at(finish.schedule.text).runs, is_abandoned))
+    record.hour = 0;
   for (const auto& [index, damage] : finish.verdicts)
     std::ranges::find(record.runs, index, &Run::index)->damaged = !damage.text.empty();
 }
