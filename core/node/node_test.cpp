@@ -117,6 +117,14 @@ TEST(Node, KeepsNoConnectionFromAnotherClusterWheneverItArrives) {
   }
 }
 
+// It could not yet recognise a copy of itself, and would take that node's address for its own.
+TEST(Node, AcceptsNoHandshakeBeforeItHasReadItsLog) {
+  Starting node;
+  EXPECT_TRUE(node.has_closed(node.connect(0)));
+  node.open();
+  EXPECT_FALSE(node.has_closed(node.connect(0)));
+}
+
 TEST(Node, AcceptsTheOriginalAgainOnceItsCopyHasDisconnected) {
   Starting node;
   node.open();
