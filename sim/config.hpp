@@ -179,6 +179,7 @@ struct Config {
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;
   Level upgrade_from = 0;  // 0: the first level, or with pools the one before them
   Level old_release() const { return upgrade_from != 0 ? upgrade_from : pools ? Level{pools_level - 1} : first_level; }
+  bool starts_below(Level level) const { return upgrade != Upgrade::none && old_release() < level; }
   bool pools = false;             // nodes have labels, and an operator works with pools (pool_operator.hpp)
   std::uint32_t pool_nodes = 0;   // with `pools`: storage nodes in addition to `nodes`
   std::uint32_t spares = 0;       // of the nodes: the last ones are absent until a script starts them

@@ -1,6 +1,7 @@
 #include "sim/feature_setup.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <type_traits>
 
 namespace sd::sim::setup {
@@ -99,7 +100,9 @@ void erasure_code(FeatureDraw& d) {
 
 void upgrade(FeatureDraw& d) {
   d.config.upgrade = d.below(Site::upgrade, 3) == 0 ? Config::Upgrade::back : Config::Upgrade::ahead;
-  if (d.below(Site::ranges, 2) == 0) d.config.upgrade_from = ranges_level - 1;
+  // The levels of releases 0.2.0 and 0.3.0, or the oldest one that the seed's features allow (0).
+  static constexpr Level from[] = {4, 4, 4, 5, 5, 0, 0, 0};
+  d.config.upgrade_from = from[d.below(Site::ranges, std::size(from))];
 }
 
 // Small stores reuse their space soon, and little memory turns deltas into bases.

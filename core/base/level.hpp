@@ -106,8 +106,8 @@ inline constexpr Level coded_blocks_level = 5;
 inline constexpr Level shards_level = 5;
 // Holders can be registered (cluster/registrations.hpp).
 inline constexpr Level registrations_level = 5;
-// Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
-inline constexpr Level newest_level = 5;  // that this release can do
+// Levels 1 to 5 are released and frozen. New formats go into this one until it is released.
+inline constexpr Level newest_level = 6;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It
 // brings LeaseRequest::applied and State::level_since.
 inline constexpr Level next_level = newest_level + 1;

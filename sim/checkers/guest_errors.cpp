@@ -100,15 +100,15 @@ std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, 
     const bool waited = error.ended - error.began >= long_wait || seen.long_absence_at > error.began;
     if (waited && seen.too_few_until > error.began) return Excuse::long_absence;
     if (changes_data(error.kind) && seen.old_retry_at > error.began && config.remembered_writes < max_recent &&
-        config.upgrade != Config::Upgrade::none)
+        config.starts_below(retries_level))
       return Excuse::old_retry;
-    if (config.data_strips == 1 && config.upgrade == Config::Upgrade::none && !seen.damage_without_spare)
+    if (config.data_strips == 1 && !config.starts_below(retries_level) && !seen.damage_without_spare)
       return seen.damage.lacked_good_copy(error.first, error.count, error.began, config)
                  ? std::optional(Excuse::no_good_copy)
                  : std::nullopt;
     // With erasure coding, zeros need the whole pieces at their ends. At an old level, every change does.
     const bool plain_write = error.kind == OpClass::write || error.kind == OpClass::fua;
-    const bool copies = changes_data(error.kind) && (!plain_write || config.upgrade != Config::Upgrade::none);
+    const bool copies = changes_data(error.kind) && (!plain_write || config.starts_below(retries_level));
     const std::uint64_t margin = config.snapshots && copies ? limits::piece_size / limits::sector_size : 0;
     const std::uint64_t first = error.first - std::min(error.first, margin);
     if (seen.damage.lacked_good_copy(first, error.count + 2 * margin, error.began, config)) return Excuse::no_good_copy;

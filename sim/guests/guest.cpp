@@ -267,7 +267,7 @@ Guest::Task Guest::draw_task() {
 Guest::Task Guest::draw_large_trim(const Region& region) {
   constexpr std::uint64_t object = limits::object_size / sector_size;
   Task task{OpClass::trim, region.first, region.sectors};
-  if (world_.config.snapshots && world_.config.upgrade != Config::Upgrade::none) {
+  if (world_.config.snapshots && world_.config.starts_below(retries_level)) {
     // Retries of trims are exact only from retries_level on.
     task.count = std::min(task.count, limits::piece_size / sector_size - 1);
   } else if (choose(2) == 0) {
