@@ -87,6 +87,13 @@ bool try_data_plane(const SimBugInfo& bug, RecordedSeeds& recorded) {
 // the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
+    SimBug::lost_drive_warns_twice, SimBug::first_write_after_removal, SimBug::blind_copy_looks_whole,
+    SimBug::old_level_hides_loss, SimBug::fence_future_generation, SimBug::damage_blinds_always,
+    SimBug::failed_entry_is_done, SimBug::retried_entry_is_done, SimBug::lease_after_stop,
+    SimBug::scan_retries_at_once, SimBug::evict_under_removal, SimBug::keep_former_damage,
+    SimBug::cached_new_extents, SimBug::watermark_of_former_node, SimBug::unregistered_holder_reads,
+    SimBug::accept_foreign_entry, SimBug::forget_finished_copy, SimBug::repair_needs_spare_strip,
+    SimBug::mirror_erases_unrecorded, SimBug::nfs_refuses_stored_write,
     SimBug::shard_outlives_lease, SimBug::barrier_skips_shards,
     SimBug::owner_loss_concerns_no_pool, SimBug::clean_in_later_epoch, SimBug::history_of_other_range,
     SimBug::digest_skips_flush, SimBug::survey_without_coverage, SimBug::recover_in_any_order,

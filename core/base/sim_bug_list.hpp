@@ -338,6 +338,26 @@
   X(failed_drive_stops_node, "a drive that fails during recovery stops its node")                                     \
   X(flush_skips_failed_drive, "a flush succeeds although the only copy of a write was on a failed drive")             \
   X(scrub_starts_over, "the scrub begins again at each start")                                                        \
+  X(lost_drive_warns_twice, "an unreadable drive whose path was never recorded is reported twice")                    \
+  X(first_write_after_removal, "a delayed first write creates an object again after its removal")                     \
+  X(blind_copy_looks_whole, "an owner of an old release is not told that a replica has lost writes")                  \
+  X(old_level_hides_loss, "below format level 3 a replica does not say in which epochs it has lost writes")           \
+  X(fence_future_generation, "a query fences a generation that has not begun")                                        \
+  X(damage_blinds_always, "below format level 5 a replica with damaged metadata covers no later epoch")               \
+  X(failed_entry_is_done, "an index entry that waits for a retry does not count as pending cleanup")                  \
+  X(retried_entry_is_done, "an index entry whose retry is in flight does not count as pending cleanup")               \
+  X(lease_after_stop, "a node that has decided to stop still takes a lease")                                          \
+  X(scan_retries_at_once, "the recovery scan retries an unusable index page without a pause")                         \
+  X(evict_under_removal, "an object leaves the owner's table while its removal is checked")                           \
+  X(keep_former_damage, "an owner remembers the damage of a node that is no longer a replica")                        \
+  X(cached_new_extents, "a new extent store reads its first block from the page cache after a failed sync")           \
+  X(watermark_of_former_node, "a request for the former node at an address raises the watermark")                     \
+  X(unregistered_holder_reads, "an unregistered holder reads through a node that lags behind the log")                \
+  X(accept_foreign_entry, "an index entry that names another VDI is accepted")                                        \
+  X(forget_finished_copy, "the removal of a leftover also removes a copy that has just been completed")               \
+  X(repair_needs_spare_strip, "a damaged block blocks an erasure-coded object that has no spare strip")               \
+  X(mirror_erases_unrecorded, "a repair erases an object although its batch cannot be recorded")                      \
+  X(nfs_refuses_stored_write, "a stable write is refused although a concurrent save has stored it")                   \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

@@ -136,8 +136,10 @@ Status Gateway::judge_lock(Pending& p, const cluster::Vdi& vdi) const {
   if (exclusive ? !has_lock() : writes && lock.held()) return Status::locked;
   // It may be late: its client may be gone since, and others have had the disk.
   // Or its gateway does not know yet that the holder was unregistered.
-  if (p.from != 0 && p.lock_index < lock.index && (writes || (exclusive && !state_.holders_of(vdi).registered.empty())))
-    return Status::stale;
+  const auto has_registered = [&] {
+    return !state_.holders_of(vdi).registered.empty() && !SD_BUG(unregistered_holder_reads);
+  };
+  if (p.from != 0 && p.lock_index < lock.index && (writes || (exclusive && has_registered()))) return Status::stale;
   p.lock_index = lock.index;
   return Status::ok;
 }
@@ -377,7 +379,8 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   using Stage = Forwarder::Known::Stage;
   // A request for a node whose address this one has taken says nothing about the requests for this one.
   const cluster::Vdi* vdi = state_.disk(message.vid, message.created_index);
-  const bool for_self = vdi && vdi->owner == self_ && vdi->owner_since == message.owner_index;
+  const bool for_self =
+      (vdi && vdi->owner == self_ && vdi->owner_since == message.owner_index) || SD_BUG(watermark_of_former_node);
   Forwarder::Known* known = state_.member(from) ? forwarders_[{from, message.shard}].on_request(
                                                       now, message.id, for_self ? message.oldest : 0)
                                                 : nullptr;

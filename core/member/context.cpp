@@ -26,7 +26,8 @@ void Context::forget(Oid oid) {
   if (!vdi) return;
   const Version created{Version::generation_of(vdi->created_index, 0), 0};
   for (const std::uint8_t strip : store.strips(oid))
-    store.remove(now, jobs.insert(Ignored{}), {oid, strip}, out->store, created);
+    store.remove(now, jobs.insert(Ignored{}), {oid, strip}, out->store,
+                 SD_BUG(forget_finished_copy) ? std::nullopt : std::optional(created));
 }
 
 void Context::look(const Look& look, ObjectKey key) {

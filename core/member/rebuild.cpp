@@ -60,6 +60,7 @@ Next Rebuild::on_store(StoreDone&& done) {
 
 Next Rebuild::on_looked(const StoreDone& done) {
   if (done.status != Status::ok) fail(done.status);
+  if (SD_BUG(repair_needs_spare_strip) && sources_.size() < request_.redundancy.data) fail(Status::invalid);
   if (failure_ != Status::ok) return failed();
   Request& r = request_;
   ObjectInfo info = done.info;

@@ -40,13 +40,14 @@ void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& r
   if (!info.lost_metadata && reply.blind_through == 0) return;
   reply.cause = Reply::Cause::damage;
   if (info.lost_metadata) reply.blind_through = info.never_loaded ? context.before_start() : Reply::blind_always;
-  if (context.state.level < causes_level) reply.blind_through |= Reply::blind_by_damage;
+  if (context.state.level < causes_level)
+    reply.blind_through |= SD_BUG(damage_blinds_always) ? Reply::blind_always : Reply::blind_by_damage;
 }
 
 // Below lost_disk_level a reply has no blind_through, so a query's reply carries it in `chunks`. Older releases ignore
 // that. To them the copy poses as incomplete, which covers no epoch that had another replica.
 bool must_pose_as_incomplete(const Context& context, Oid oid, const Reply& reply) {
-  if (context.state.level >= lost_disk_level) return false;
+  if (context.state.level >= lost_disk_level || SD_BUG(blind_copy_looks_whole)) return false;
   const std::uint64_t through = context.blind_through(ObjectRange::of(oid), true);
   const auto later = std::ranges::upper_bound(context.state.epochs, through, {}, &cluster::EpochRecord::log_index);
   const bool rewritten = later != context.state.epochs.end() && reply.version.log_index() >= later->log_index;
@@ -78,7 +79,8 @@ void Server::start(NodeId from, Request&& request, bool copying) {
   if (op == Op::list) return start_list(context_, from, std::move(request), first_writes());
   if (op == Op::query && request.blocks) return context_.answer(from, inventory(context_, request));
   if (op == Op::query && !SD_BUG(query_passes_first) && waits_for_first(from, request)) return;
-  if (op == Op::query && request.version.round() > 0 && request.version.log_index() <= request.generation)
+  if (op == Op::query && request.version.round() > 0 &&
+      (request.version.log_index() <= request.generation || SD_BUG(fence_future_generation)))
     fences_.add(context_.state, context_.out->fences.emplace_back(request.oid, request.version.generation));
   if (changes(request) && !is_numbered_by_owner(request)) {
     context_.answer(from, context_.reply_to(request, Status::invalid));
@@ -101,7 +103,8 @@ void Server::start(NodeId from, Request&& request, bool copying) {
 // Sent before the owner asked anew: it would change what this member has answered.
 bool Server::refused(const Request& request) {
   const auto removed_since = [&](const auto& removal) {
-    return removal.first == request.oid && request.version.generation < removal.second;
+    return removal.first == request.oid && request.version.generation < removal.second &&
+           !SD_BUG(first_write_after_removal);
   };
   const bool late =
       fences_.refuses(request) || (request.previous == Version{} && std::ranges::any_of(removed_, removed_since));
@@ -352,7 +355,8 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   }
   if (r.op == Op::flush) reply.blind_through = context_.blind_through(ObjectRange::of(r.vid), false);
   if ((changes(r) && !r.fua) || r.op == Op::read) context_.throttle.on_served(context_.now - served.began);
-  if (reply.blind_through != 0 && context_.state.level < lost_disk_level) reply.chunks = reply.blind_through;
+  if (reply.blind_through != 0 && context_.state.level < lost_disk_level && !SD_BUG(old_level_hides_loss))
+    reply.chunks = reply.blind_through;
   if (status == Status::ok && (r.op == Op::query || r.op == Op::fetch_info)) reply.recent = done.recent;
   if (status == Status::ok && r.op == Op::query)
     for (const PendingVersion& pending : done.pending) reply.recent.remember(pending.origin, max_recent);

@@ -146,7 +146,8 @@ void FurtherDisks::judge_missing() {
       return entry.why == unreadable_drive && !former_at(entry.path) &&
              std::ranges::count(records, entry.path, &control::DiskRecord::path) == 0;
     });
-    if (record.path.empty() && unreadable != entries_.end()) record.path = unreadable->path;
+    if (record.path.empty() && unreadable != entries_.end() && !SD_BUG(lost_drive_warns_twice))
+      record.path = unreadable->path;
     remember({short_drive_id(record.id), record.path, record.use != control::DiskUse::leaving});
   }
   if (missing && identity_.level() < ranges_level && identity_.has_only_copies() && !forget_) {

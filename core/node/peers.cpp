@@ -188,7 +188,7 @@ bool Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffe
   in.receiver.received(bytes);
   bool whole = false;
   while (auto message = in.receiver.next()) {
-    if (!fatal_.empty()) return true;  // a node that must stop takes no lease
+    if (!fatal_.empty() && !SD_BUG(lease_after_stop)) return true;  // a node that must stop takes no lease
     whole = true;
     if (!in.hello) {
       if (!introduce(now, stream, in, std::get_if<peer::Hello>(&*message), fx)) return true;

@@ -450,7 +450,8 @@ void ObjectLog::ready(Object& object) {
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
   end_peering(object);
   object.doubts = {};
-  object.damaged.clear();  // those that were not repaired are no longer replicas
+  // Those that were not repaired are no longer replicas.
+  if (!SD_BUG(keep_former_damage)) object.damaged.clear();
   object.refused_since = never;
   object.ready = true;
   // Writes that were under way: the members hold them, or they are sent again as writes of this generation.

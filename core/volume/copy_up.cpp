@@ -353,7 +353,9 @@ void CopyUps::on_entered(std::uint32_t index, bool ok) {
 
 // Also while the entry is being written again.
 bool CopyUps::any_uncertain() const {
-  return std::ranges::any_of(copies_, [](const auto& entry) { return entry.second.enter_at != 0; });
+  return std::ranges::any_of(copies_, [](const auto& entry) {
+    return SD_BUG(retried_entry_is_done) ? entry.second.stage == Stage::uncertain : entry.second.enter_at != 0;
+  });
 }
 
 std::optional<std::uint32_t> CopyUps::due_entry() const {

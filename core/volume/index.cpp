@@ -50,7 +50,7 @@ bool Index::on_page(std::uint32_t page, Status status, const Payload& block) {
   SD_SOMETIMES(status != Status::ok, index_page_fails);
   std::vector<ObjectMap::Object> entries = ObjectMap::entries_of(block, context_.vid);
   const auto is_foreign = [&](const ObjectMap::Object& entry) {
-    return entry.owner != 0 && entry.owner != context_.vid;
+    return entry.owner != 0 && entry.owner != context_.vid && !SD_BUG(accept_foreign_entry);
   };
   if (status != Status::ok || std::ranges::any_of(entries, is_foreign)) {
     page_failed(page, status == Status::ok ? Status::damaged : status);

@@ -81,7 +81,7 @@ void Volume::end_input(Time now) {
   partial_writes_.advance();
   index_.copies().start_some();
   if (objects_.settling().urgent()) settle();
-  objects_.trim([this](Oid oid) { return removals_.needs(oid); });
+  objects_.trim([this](Oid oid) { return removals_.needs(oid) && !SD_BUG(evict_under_removal); });
   index_.trim();
   shared_reads_.trim();
   next_tick_ = std::min({next_tick_, objects_.take_next_retry(), check_.take_next()});
@@ -482,7 +482,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::edge: partial_writes_.on_edge(cause, status, payload); return;
     case Op::Cause::Purpose::client: finish_part(cause.io, cause.part, status, std::move(payload)); return;
     case Op::Cause::Purpose::load_page:
-      if (!index_.on_page(cause.entry, status, payload)) recovery_.pause();
+      if (!index_.on_page(cause.entry, status, payload) && !SD_BUG(scan_retries_at_once)) recovery_.pause();
       return;
     case Op::Cause::Purpose::set_entry:
       if (volume_detail::write_through::note_entry(context_, cause.entry)) settle();

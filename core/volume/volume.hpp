@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/sim_bug.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/peer/message.hpp"
 #include "core/replication/object_log.hpp"
@@ -112,7 +113,10 @@ class Volume final : private replication::OpOwner,
   // Call periodically while the epoch is clean: removes objects that trims have emptied.
   void remove_trimmed(Time now, VolumeEffects& out);
   // Objects may have to be removed, or entered in the index.
-  bool has_trimmed() const { return removals_.pending() || recovery_.lists_pending() || index_.wants_entries(); }
+  bool has_trimmed() const {
+    return removals_.pending() || recovery_.lists_pending() ||
+           (index_.wants_entries() && !SD_BUG(failed_entry_is_done));
+  }
   bool recovered() const;
   bool is_clean() const { return owner_ && context_.is_clean(); }
   const std::vector<NodeId>& nearly_full() const { return nearly_full_; }  // ordered; by their last replies

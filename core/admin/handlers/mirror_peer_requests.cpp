@@ -169,7 +169,8 @@ void MirrorRequests::on(const MirrorErase& request) {
   const cluster::Mirror& mirror = *mirror_with_ticket(call_, request.ticket);
   const std::string name = mirror.name;
   // If its batch cannot be recorded, as during a conversion, the transfer and that conversion would restart for ever.
-  if (call_.refuses(objection(state(), cluster::AdvanceTransfer{{name}, request.ticket, mirror.transfer.progress})))
+  if (!SD_BUG(mirror_erases_unrecorded) &&
+      call_.refuses(objection(state(), cluster::AdvanceTransfer{{name}, request.ticket, mirror.transfer.progress})))
     return;
   const auto trim = [request](Call& call, const cluster::Mirror&) {
     if (auto staged = staged_object(call, request.ticket, request.object, "trim"))

@@ -2,6 +2,7 @@
 
 #include "core/base/crc32c.hpp"
 #include "core/base/runs.hpp"
+#include "core/base/sim_bug.hpp"
 #include "core/store/extent/varint.hpp"
 
 namespace sd::store_detail {
@@ -18,6 +19,7 @@ void read_first_block(Context& context) {
 
 void ExtentLogReader::start(bool is_new) {
   is_new_ = is_new;
+  if (is_new && SD_BUG(cached_new_extents)) return read_first_block(context_);
   context_.disk(sync_and_evict(extent_file, make_tag(Tag::log, 0)));
 }
 

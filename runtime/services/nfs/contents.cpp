@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/sim_bug.hpp"
 #include "core/services/nfs/tree.hpp"
 #include "runtime/services/nfs/service_parts.hpp"
 
@@ -98,7 +99,8 @@ Reply Service::write(Fiber& fiber, const Request& request) {
     if (error == Error::ok && stable != Stable::unstable) {
       const std::uint64_t earlier_saves = file->saves;
       error = make_durable(fiber, file);
-      if (error == Error::nospc) {  // a later save, for another call, may have stored this write after all
+      // A later save, for another call, may have stored this write after all.
+      if (error == Error::nospc && !SD_BUG(nfs_refuses_stored_write)) {
         file->lock(fiber);
         file->unlock();
         if (file->last_good_save > earlier_saves && flush(fiber, *file) == Error::ok)
