@@ -1,7 +1,9 @@
 # sheepdog-csi and its Debian package. It is built if gRPC is installed.
-pkg_check_modules(CSI QUIET grpc++ protobuf mount)
+# One call: pkg_check_modules() makes a dozen, and each takes seconds for gRPC's dependencies.
+execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} --libs grpc++ protobuf mount OUTPUT_VARIABLE CSI_LIBRARIES ERROR_QUIET)
+separate_arguments(CSI_LIBRARIES UNIX_COMMAND "${CSI_LIBRARIES}")
 find_program(PROTOC protoc)
-if(NOT CSI_FOUND OR NOT PROTOC OR CMAKE_CROSSCOMPILING)
+if(NOT CSI_LIBRARIES OR NOT PROTOC OR CMAKE_CROSSCOMPILING)
   message(STATUS "gRPC, protoc or libmount is not installed: sheepdog-csi is not built")
   return()
 endif()
@@ -22,6 +24,7 @@ add_executable(sheepdog-csi ${sources} ${generated}/csi.pb.cc)
 add_dependencies(programs sheepdog-csi)
 sd_unity(sheepdog-csi 0)
 set_source_files_properties(${generated}/csi.pb.cc PROPERTIES COMPILE_OPTIONS -w)
+sd_optimise(sheepdog-csi O1)
 target_compile_options(sheepdog-csi PRIVATE $<$<BOOL:${SD_SIM_BUGS}>:-O0>)  # it only waits, so tests save the build time
 target_include_directories(sheepdog-csi SYSTEM PRIVATE ${generated})
 target_link_options(sheepdog-csi PRIVATE LINKER:--as-needed)

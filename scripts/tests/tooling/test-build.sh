@@ -29,7 +29,8 @@ check_exit 8 'run scripts/setup.sh' "running them fails" ctest --test-dir "$work
 
 phase "The same build directory, once they are installed"
 check "it is configured again" configure -U 'CMAKE_DISABLE_FIND_PACKAGE_*'
-for target in runtime_dpdk runtime_node_test prop_catalog_power; do check "it has $target" has_target "$target"; done
+for target in runtime_node_test prop_test; do check "it has $target" has_target "$target"; done
+! pkg-config --exists libdpdk || check "it has runtime_dpdk" has_target runtime_dpdk
 
 phase "Compiler options"
 # Prints the product's objects that are not optimised and hardened. The last -O option counts.
@@ -37,14 +38,16 @@ weak_objects() {
   "$SD_PYTHON" - "$work/build/compile_commands.json" <<'END'
 import json, re, sys
 commands = [entry["command"] for entry in json.load(open(sys.argv[1]))]
-product = [line for line in commands if not re.search(r"CMakeFiles/(\w+_test|prop_\w+|test_headers|simulated_services|servicesim)\.dir/", line)]
-assert any("CMakeFiles/dog.dir/" in line for line in product)
+product = [line for line in commands if not re.search(r"CMakeFiles/(\w+_test|test_headers|simulated_services|servicesim)\.dir/", line)]
+io_path = "core_base core_ec core_cluster core_member core_gateway core_node runtime_node secure".split()
+assert all(any(f"CMakeFiles/{name}.dir/" in line for line in product) for name in ["dog", *io_path])
 for line in product:
     hardened = "-fstack-protector-strong" in line and "-D_FORTIFY_SOURCE=2" in line and "-U_FORTIFY" not in line
-    if re.findall(r" (-O\w*)", line)[-1] != "-O2" or not hardened:
+    levels = ["-O2"] if any(f"CMakeFiles/{name}.dir/" in line for name in io_path) else ["-O1", "-O2"]
+    if re.findall(r" (-O\w*)", line)[-1] not in levels or not hardened:
         print(line.split()[-1])
 END
 }
 all_strong() { local weak; weak=$(weak_objects) && echo "$weak" && [[ -z $weak ]]; }
-check "all product code is compiled with -O2 and hardened" all_strong
+check "all product code is optimised and hardened, the I/O path with -O2" all_strong
 summary
