@@ -4,6 +4,10 @@
 C++ goes through clang-tidy, shell through shellcheck, Perl through perlcritic, Python through flake8, and Python that
 is not a test through mypy. JavaScript goes through ESLint, and through tsc, which checks its JSDoc types. clang-tidy
 takes its flags from a configured build: run `cmake --preset release` first, or name another with --build.
+clang-format checks exempt files too.
+
+The linters that read one file at a time skip those that are unchanged since the commit in the file `baseline`, at which
+all linters passed. They read all files if Git does not know that commit, or if the linters' settings have changed.
 """
 import argparse
 import hashlib
@@ -23,6 +27,9 @@ from typing import Callable
 HERE = Path(__file__).resolve().parent
 FOLDERS = (".ci", "apps", "core", "fuzz", "proptests", "runtime", "scripts", "sim")
 TIDY_CONFIG = HERE / "clang-tidy.yaml"
+BASELINE = HERE / "baseline"
+SETTINGS = {Path(name) for name in (".clang-format", "scripts/lint/clang-tidy.yaml", "scripts/lint/perlcritic.ini",
+                                    "scripts/lint/exempt.txt")}
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "sheepdog-lint"
 CACHE_ENTRIES = 2000
 # Only Debian's Node.js finds Debian's modules without NODE_PATH. Its ESLint 6 cannot parse `?.` or `??`.
@@ -51,13 +58,29 @@ def language(path: Path) -> str | None:
     return "shell" if interpreter[1].endswith(b"sh") else interpreter[1].decode()
 
 
+def all_files() -> list[Path]:
+    return sorted(path for folder in FOLDERS for path in Path(folder).rglob("*")
+                  if path.is_file() and not path.is_symlink())
+
+
+def changed_files() -> set[Path]:
+    """Returns the files that differ from the baseline, or all if that cannot be trusted."""
+    if BASELINE.exists() and Path(".git").exists():
+        differing = run("git", "diff", "-z", "--name-only", "--no-renames", BASELINE.read_text().strip(), "--")
+        untracked = run("git", "ls-files", "-z", "--others", "--exclude-standard")
+        changed = {Path(name) for name in (differing.stdout + untracked.stdout).split("\0") if name}
+        if differing.returncode == untracked.returncode == 0 and not changed & SETTINGS:
+            return changed
+    return set(all_files())
+
+
 def new_files() -> dict[str, list[Path]]:
     """Returns the files to lint, by language."""
     exempt = {Path(line) for line in (HERE / "exempt.txt").read_text().splitlines() if not line.startswith("#")}
     moved = {path.name for path in exempt if not path.exists()}
     files = defaultdict(list)
-    for path in sorted(path for folder in FOLDERS for path in Path(folder).rglob("*") if path.is_file()):
-        if not path.is_symlink() and path not in exempt and path.name not in moved and (kind := language(path)):
+    for path in all_files():
+        if path not in exempt and path.name not in moved and (kind := language(path)):
             files[kind].append(path)
     return files
 
@@ -122,9 +145,14 @@ def clang_tidy(files: list[Path], flags: list[str]) -> Result:
         return result
 
 
-def checks(build: Path) -> dict[str, Callable[[], Result]]:
+def checks(build: Path, changed: set[Path]) -> dict[str, Callable[[], Result]]:
     files = new_files()
+    for kind in ("shell", "perl", "c++"):
+        files[kind] = [path for path in files[kind] if path in changed]
     found: dict[str, Callable[[], Result]] = {}
+    if formatted := [path for path in all_files()
+                     if path in changed and path.suffix in (".cpp", ".hpp") and path.parts[0] != "scripts"]:
+        found["clang-format"] = partial(run, "clang-format-19", "--dry-run", "-Werror", *formatted)
     for path in files["shell"]:
         found[f"shellcheck {path}"] = partial(run, "shellcheck", "--external-sources", path)
     for path in files["perl"]:
@@ -148,14 +176,19 @@ def main() -> int:
     parser.add_argument("pattern", nargs="?", default="", help="run only the checks whose names match")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--build", type=Path, default=Path("build/release"))
+    parser.add_argument("--all", action="store_true", help="also lint the files that are unchanged since the baseline")
+    parser.add_argument("--record", action="store_true", help="make this commit the baseline if all checks pass")
     arguments = parser.parse_args()
     os.environ["GLIBC_TUNABLES"] = "glibc.malloc.hugetlb=1"  # clang-tidy is faster with huge pages
     os.chdir(HERE.parent.parent)
     if not (arguments.build / "compile_commands.json").exists():
         parser.error(f"{arguments.build} is not configured: run `cmake --preset release`")
-    selected = {name: check for name, check in checks(arguments.build).items() if re.search(arguments.pattern, name)}
+    if arguments.record and (arguments.pattern or run("git", "status", "--porcelain").stdout):
+        parser.error("--record needs all checks, and a checkout without uncommitted changes")
+    found = checks(arguments.build, set(all_files()) if arguments.all else changed_files())
+    selected = {name: check for name, check in found.items() if re.search(arguments.pattern, name)}
     if not selected:
-        parser.error(f"no check matches '{arguments.pattern}'")
+        parser.error(f"no check matches '{arguments.pattern}'; --all includes unchanged files")
     CACHE.mkdir(parents=True, exist_ok=True)
     for stamp in sorted(CACHE.iterdir(), key=os.path.getmtime)[:-CACHE_ENTRIES]:
         stamp.unlink(missing_ok=True)
@@ -166,6 +199,8 @@ def main() -> int:
             result = future.result()
             print(f"FAIL  {name}\n{result.stdout}" if result.returncode else f"ok    {name}", flush=True)
             failed += result.returncode != 0
+    if arguments.record and not failed:
+        BASELINE.write_text(run("git", "rev-parse", "HEAD").stdout)
     print(f"{len(selected) - failed} passed, {failed} failed")
     return int(failed > 0)
 

@@ -41,4 +41,28 @@ check_exit 1 RequireUseStrict "perlcritic reads tests" $lint perlcritic
 echo 'export const show = text => { document.body.innerHTML = text; };' >core/new/page.js
 check_exit 1 no-restricted-properties "ESLint rejects text that becomes HTML" $lint '^eslint'
 check_exit 1 TS7006 "tsc requires types" $lint '^tsc'
+echo 'int  spaced ;' >>core/old/kept.cpp
+check_exit 1 'kept.cpp.*clang-format' "the formatter reads exempt files too" $lint clang-format
+
+phase "The baseline"
+commit() { git add -A && git -c user.name=test -c user.email=test@localhost commit -qm "$1"; }
+rm -r core scripts/loose.t scripts/*.py
+printf 'build\ncache\n' >.gitignore
+git init -q && commit "with a mistake" && git rev-parse HEAD >scripts/lint/baseline
+printf '#!/bin/sh\ntrue\n' >scripts/good.sh
+check_exit 0 '^1 passed, 0 failed' "unchanged files are skipped" $lint shellcheck
+check_exit 1 SC2086 "but not with --all" $lint --all shellcheck
+echo '#' >>scripts/lint/exempt.txt
+check_exit 1 SC2086 "nor after a change of the settings" $lint shellcheck
+git checkout -q scripts/lint/exempt.txt
+echo true >>scripts/postinst
+check_exit 2 uncommitted "a modified tree is not recorded" $lint --record
+commit "with the mistake in a changed file"
+check_exit 1 SC2086 "a changed file is linted" $lint --record
+check "and a failure leaves the baseline" git diff --quiet
+printf '%040d\n' 1 >scripts/lint/baseline
+check_exit 1 SC2086 "an unknown baseline skips nothing" $lint shellcheck
+rm scripts/postinst && commit "without a mistake"
+check "a clean commit is recorded" $lint --record
+check "as the baseline" test "$(<scripts/lint/baseline)" = "$(git rev-parse HEAD)"
 summary
