@@ -11,14 +11,17 @@ function(sd_unity target files)
   endif()
 endfunction()
 
-# sd_optimise(TARGET O1|O2): the level that it has with SD_FOLDER_LEVELS.
+# sd_optimise(TARGET O0|O1|O2): its level, unless SD_LOWEST_LEVEL is higher. Without that, the build type decides.
 function(sd_optimise target level)
   get_target_property(earlier ${target} SD_LEVEL)
-  if(NOT level MATCHES "^O[12]$" OR (earlier AND NOT earlier STREQUAL level))
-    message(FATAL_ERROR "${target} needs one level, O1 or O2, in all folders that are compiled with it, not '${level}'")
+  if(NOT level MATCHES "^O[012]$" OR (earlier AND NOT earlier STREQUAL level))
+    message(FATAL_ERROR "${target} needs one level from O0 to O2 in all folders that are compiled with it, not '${level}'")
   endif()
   set_target_properties(${target} PROPERTIES SD_LEVEL ${level})
-  if(SD_FOLDER_LEVELS)
+  if(SD_LOWEST_LEVEL)
+    if(level STRLESS SD_LOWEST_LEVEL)
+      set(level ${SD_LOWEST_LEVEL})
+    endif()
     target_compile_options(${target} PRIVATE -${level})
     if(level STREQUAL "O1")  # a false alarm at this level
       target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
