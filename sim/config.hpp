@@ -1,6 +1,7 @@
 // What one run is made of. A seed draws it (swarm.cpp); a few fields can be overridden by `key=value` words, which is
 // also how shrunk runs are written down.
 #pragma once
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -136,6 +137,8 @@ struct Workload {
   std::uint32_t readers = 0;  // so many guests of each VDI, the last ones, only read
 };
 
+inline constexpr std::uint32_t max_nodes = 30;
+
 struct Config {
   std::uint32_t nodes = 3;
   std::uint32_t gateways = 0;     // of the nodes: the last ones store nothing
@@ -148,6 +151,7 @@ struct Config {
   std::uint32_t guests_per_vdi = 1;
   Workload workload;
   FaultSet faults = 0;             // classes that may happen
+  FaultSet forced_faults = 0;      // those that words named: each is retried until it has struck
   Time fault_gap = seconds(1);     // mean time between faults
   Time fault_length = seconds(2);  // longest
   Time chaos = seconds(10);        // how long they go on
@@ -177,7 +181,8 @@ struct Config {
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,
   // or before; or (back) they may be the release before again, and nobody does.
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;
-  Level upgrade_from = 0;  // 0: the first level, or with pools the one before them
+  bool forced_upgrade = false;  // the operator upgrades every node, and the run waits for that
+  Level upgrade_from = 0;       // 0: the first level, or with pools the one before them
   Level old_release() const { return upgrade_from != 0 ? upgrade_from : pools ? Level{pools_level - 1} : first_level; }
   bool starts_below(Level level) const { return upgrade != Upgrade::none && old_release() < level; }
   bool pools = false;             // nodes have labels, and an operator works with pools (pool_operator.hpp)
@@ -211,14 +216,19 @@ struct Config {
   std::vector<Time> starts;       // of each node, after the beginning; nodes beyond these start at once
 };
 
-// The configuration that a seed draws, before overrides.
-Config draw_config(Decisions& decisions);
+struct Feature;
+using RowFilter = std::function<bool(const Feature&)>;
+
+// The configuration that a seed draws, before overrides, without the rows of the feature table that are `left_out`.
+Config draw_config(Decisions& decisions, const RowFilter& left_out = {});
 // One `key=value`: nodes, gateways, witnesses, copies, zones, vdis, guests, ops, depth, regions (how many of those
 // drawn, or all of them as first+sectors with commas), chaos_ms, faults (names with commas, or none), mix (likewise),
 // final_power, check_every, and the keys of full_text. False if it is not understood.
+// This is how a full text is restored, so a word may undo earlier ones. For other lists of words, see words.hpp.
 bool apply_override(Config& config, std::string_view word);
-// The configuration of a seed after these words; a word that does not fit is skipped.
-Config config_of(std::uint64_t seed, const std::vector<std::string>& words);
+// Names with commas, or "none".
+bool parse_faults(std::string_view names, FaultSet& faults);
+std::string faults_text(FaultSet faults);
 // One line of such words (and more, for people) that says what the run is made of.
 std::string to_text(const Config& config);
 // The overrides that say most of it.

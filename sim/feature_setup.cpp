@@ -55,8 +55,12 @@ void fault_pace(FeatureDraw& d) {
   Config& config = d.config;
   config.fault_gap = milliseconds(100) << d.below(Site::config, 5);
   config.fault_length = milliseconds(200) << d.below(Site::config, 6);
-  if ((config.faults & bit(FaultClass::drift)) == 0) return;
-  const std::uint64_t bound = config.lease_margin * 1'000'000 / config.lease / 2 * 9 / 10;
+  if ((config.faults & bit(FaultClass::drift)) != 0) drift(d);
+}
+
+void drift(FeatureDraw& d) {
+  Config& config = d.config;
+  const std::uint64_t bound = config.lease_margin * 1'000'000 / std::max<Time>(config.lease, 1) / 2 * 9 / 10;
   config.drift_ppm = static_cast<std::uint32_t>(d.decisions.chance(Site::config, 1, 2) ? 200 : bound);
 }
 

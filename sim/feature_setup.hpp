@@ -24,6 +24,7 @@ struct FeatureDraw {
 namespace setup {
 
 void fault_pace(FeatureDraw& d);
+void drift(FeatureDraw& d);
 void grace_time(FeatureDraw& d);
 void witness(FeatureDraw& d);
 void lost_write(FeatureDraw& d);

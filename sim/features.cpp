@@ -59,9 +59,18 @@ bool cuts_paths(const Config& c) {
                         bit(FaultClass::lone_witness) | bit(FaultClass::lone_owner) | bit(FaultClass::late_writes));
 }
 
-bool restarts_nodes(const Config& c) {
-  return Upgrade::may_restart(c) || has_any(c, bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) |
-                                                   bit(FaultClass::power_all) | bit(FaultClass::zone_loss));
+bool loses_nodes(const Config& c) {
+  return has_any(c, bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) |
+                        bit(FaultClass::power_all) | bit(FaultClass::zone_loss));
+}
+
+bool restarts_nodes(const Config& c) { return Upgrade::may_restart(c) || loses_nodes(c); }
+bool has_peers(const Config& c) { return c.nodes >= 2; }
+bool has_three_nodes_and_copies(const Config& c) { return c.nodes >= 3 && c.copies >= 2; }
+
+// With an erasure code, a damaged block and an absent node are two faults.
+bool rots_within_the_code(const Config& c) {
+  return c.data_strips == 1 || !has_any(c, bit(FaultClass::block_rot)) || c.faults == bit(FaultClass::block_rot);
 }
 
 // --- The table
@@ -80,17 +89,17 @@ constexpr std::pair<std::string_view, std::string_view> groups[] = {
 // Rows are drawn in this order.
 // clang-format off
 std::vector<Feature> make_rows() { return {
-  {.name = "kill", .odds = basic, .needs = [](const Config& c) { return c.copies >= 2 || c.nodes == 1; }},
+  {.name = "kill", .odds = basic, .needs = [](const Config& c) { return c.copies >= 2 || storing(c) == 1; }},
   {.name = "power", .odds = basic, .needs = has_copies},
   {.name = "power_all", .odds = basic},
   {.name = "stop", .odds = basic, .needs = has_copies},
-  {.name = "partition", .odds = basic},
-  {.name = "one_way", .odds = basic},
-  {.name = "bridge", .odds = basic},
+  {.name = "partition", .odds = basic, .suits = has_peers},
+  {.name = "one_way", .odds = basic, .suits = has_peers},
+  {.name = "bridge", .odds = basic, .suits = has_peers},
   {.name = "guest_cut", .odds = basic},
   {.name = "reset", .odds = basic},
-  {.name = "flip", .odds = basic},
-  {.name = "slow_net", .odds = basic},
+  {.name = "flip", .odds = basic, .suits = has_peers},
+  {.name = "slow_net", .odds = basic, .suits = has_peers},
   {.name = "pause", .odds = basic},
   {.name = "slow_disk", .odds = basic},
   {.name = "stall", .odds = basic},
@@ -102,17 +111,22 @@ std::vector<Feature> make_rows() { return {
   {.name = "drift", .odds = basic},
   {.odds = every_seed, .setup = setup::fault_pace},
 
-  {.name = "lone_witness", .odds = aimed(0), .setup = setup::lone_witness},
-  {.name = "lone_owner", .odds = aimed(1), .setup = setup::aimed_plan},
-  {.name = "late_writes", .odds = aimed(2), .setup = setup::aimed_plan},
-  {.name = "lone_rot", .odds = aimed(3), .setup = setup::lone_rot},
-  {.name = "relay", .odds = aimed(4), .setup = setup::relay},
+  {.name = "lone_witness", .odds = aimed(0), .suits = has_three_nodes_and_copies, .setup = setup::lone_witness},
+  {.name = "lone_owner", .odds = aimed(1), .suits = has_three_nodes_and_copies, .setup = setup::aimed_plan},
+  {.name = "late_writes", .odds = aimed(2), .suits = has_three_nodes_and_copies, .setup = setup::aimed_plan},
+  {.name = "lone_rot", .odds = aimed(3),
+   .suits = [](const Config& c) { return has_three_nodes_and_copies(c) && storing(c) == c.strips(); },
+   .setup = setup::lone_rot},
+  {.name = "relay", .odds = aimed(4), .suits = [](const Config& c) { return has_copies(c) && storing(c) >= 4; },
+   .setup = setup::relay},
 
   {.odds = every_seed, .setup = setup::grace_time},
   {.name = "witnesses",
-   .odds = [](FeatureDraw& d, bool ok) { return one_in(Site::membership, d.config.nodes == 2 ? 2 : 8)(d, ok); },
-   .needs = [](const Config& c) { return c.nodes <= 4 && c.gateways == 0; }, .avoids = "AIMED",
-   .is_on = [](const Config& c) { return c.witnesses > 0; }, .setup = setup::witness},
+   .odds = [](FeatureDraw& d, bool ok) {
+     const Config& c = d.config;
+     return one_in(Site::membership, c.nodes == 2 ? 2 : 8)(d, ok && c.nodes <= 4 && c.gateways == 0);
+   },
+   .avoids = "AIMED", .is_on = [](const Config& c) { return c.witnesses > 0; }, .setup = setup::witness},
   // The node that is left must have all data, and keep it.
   {.name = "lose_majority", .odds = one_in(Site::membership, 4),
    .needs = [](const Config& c) { return has_faults(c) && c.nodes == 3 && c.copies == 3 && c.gateways == 0; },
@@ -123,6 +137,7 @@ std::vector<Feature> make_rows() { return {
   // An old image is recognised only by nodes that saw its later starts, and a forced recovery needs the other voters to
   // stay dead. A broken plan keeps neither condition, and no consensus protocol is safe without them.
   {.name = "break_plan", .odds = if_rare(one_in(Site::rare, 16)), .needs = survives_a_loss,
+   .suits = [](const Config& c) { return loses_nodes(c) || has_any(c, bit(FaultClass::disk_loss)); },
    .replaces = "old_image lose_majority",
    .avoids = "AIMED lose_majority", .flag = &Config::break_plan, .setup = setup::broken_plan},
   {.name = "slow_reader", .odds = rare_quarter, .avoids = "OWN_PLAN"},
@@ -153,7 +168,7 @@ std::vector<Feature> make_rows() { return {
    },
    .avoids = "OWN_PLAN", .flag = &Config::checks},
   {.odds = one_in(Site::narrow, 4), .setup = setup::small_send_ahead},
-  {.name = "narrow", .odds = one_in(Site::narrow, 8), .needs = has_faults,
+  {.name = "narrow", .odds = one_in(Site::narrow, 8), .needs = has_faults, .suits = has_peers,
    .excludes = "rot lost_write", .avoids = "OWN_PLAN"},
   {.odds = one_in(Site::sizes, 3), .setup = setup::small_limits},
   {.name = "operates", .odds = one_in(Site::operate, 4), .avoids = "OWN_PLAN lose_majority old_image",
@@ -175,24 +190,30 @@ std::vector<Feature> make_rows() { return {
 
   {.name = "data_strips", .odds = one_in(Site::code, 3),
    .needs = [](const Config& c) { return c.copies >= 2 && std::min(storing(c), c.zones) > c.copies; },
-   .is_on = [](const Config& c) { return c.data_strips > 1; }, .setup = setup::erasure_code},
+   .suits = [](const Config& c) {
+     return std::min(storing(c), c.zones) >= c.strips() && c.journal_bytes >= 16u << 20 && rots_within_the_code(c);
+   },
+   .is_on = [](const Config& c) { return c.data_strips > 1; }, .off_value = 1, .setup = setup::erasure_code},
   {.name = "keys", .odds = one_in(Site::keys, 6), .flag = &Config::keys},
-  {.name = "disks", .odds = one_in(Site::disks, 5), .is_on = [](const Config& c) { return c.disks > 1; },
+  {.name = "disks", .odds = one_in(Site::disks, 5), .is_on = [](const Config& c) { return c.disks > 1; }, .off_value = 1,
    .setup = [](FeatureDraw& d) { d.config.disks = 2 + d.below(Site::disks, 2); }},
   {.name = "disk_loss", .odds = one_in(Site::disks, 2),
    .needs = [](const Config& c) { return c.disks > 1 && survives_more(c); },
    .excludes = "BAD_DRIVE BAD_WRITES NEW_IDENTITY replace", .avoids = "OWN_PLAN"},
   {.name = "upgrade", .odds = one_in(Site::upgrade, 8), .needs = restarts_nodes,
+   .suits = [](const Config& c) {
+     return c.upgrade == Config::Upgrade::ahead ? Upgrade::may_restart(c) : loses_nodes(c);
+   },
    .excludes = "OWN_PLAN NEW_IDENTITY",
    .is_on = [](const Config& c) { return c.upgrade != Config::Upgrade::none; }, .setup = setup::upgrade},
   {.name = "datagrams", .odds = one_in(Site::datagrams, 8), .flag = &Config::datagrams},
   {.name = "loops",
    .odds = [](FeatureDraw& d, bool ok) { return one_in(Site::loops, d.config.disks > 1 ? 2 : 10)(d, ok); },
-   .is_on = [](const Config& c) { return c.loops > 1; },
+   .is_on = [](const Config& c) { return c.loops > 1; }, .off_value = 1,
    .setup = [](FeatureDraw& d) { d.config.loops = 2 + d.below(Site::loops, d.config.disks); }},
   {.name = "cache_file", .odds = one_in(Site::loops, 8), .flag = &Config::cache_file},
   {.name = "baselines", .odds = one_in(Site::loops, 4), .flag = &Config::baselines},
-  {.name = "evil"},
+  {.name = "evil", .suits = [](const Config& c) { return has_three_nodes_and_copies(c) && c.gateways == 0; }},
   // Holders need level 4 from the start, and a log that forgets no transfer.
   {.name = "holders", .odds = one_in(Site::holders, 6), .excludes = "upgrade break_plan evil",
    .avoids = "AIMED lose_majority", .flag = &Config::holders,
@@ -200,11 +221,12 @@ std::vector<Feature> make_rows() { return {
      d.config.guests_per_vdi = 2 + d.below(Site::holders, 2);
      d.config.workload.readers = 0;
    }},
-  {.name = "min_copies", .odds = one_in(Site::min_copies, 8), .needs = has_copies, .excludes = "upgrade",
+  {.name = "min_copies", .odds = one_in(Site::min_copies, 8), .needs = has_copies,
+   .suits = [](const Config& c) { return c.min_copies <= c.copies; }, .excludes = "upgrade",
    .avoids = "break_plan lose_majority", .is_on = [](const Config& c) { return c.min_copies > 0; },
    .setup = [](FeatureDraw& d) { d.config.min_copies = 2 + d.below(Site::min_copies, d.config.copies - 1); }},
   // It more than doubles the length of a run, so no seed draws it. scripts/test.sh runs it in a step of its own.
-  {.name = "persists", .excludes = "upgrade break_plan evil", .flag = &Config::persists},
+  {.name = "persists", .suits = has_three_nodes_and_copies, .excludes = "upgrade break_plan evil", .flag = &Config::persists},
   {.name = "moves", .odds = one_in(Site::moves, 3), .flag = &Config::moves},
   // A slow link may cost a node its place, and a slow drive cannot be told from one that hangs.
   {.name = "slow_node", .odds = one_in(Site::slow_node, 4), .needs = survives_more,
@@ -226,7 +248,8 @@ std::vector<Feature> make_rows() { return {
    .avoids = "OWN_PLAN"},
   {.odds = every_seed, .setup = setup::pool_nodes},
   // Its checker follows one honest log. A lost write is a lost copy, so no data may move; lone_rot needs its own shape.
-  {.name = "pools", .odds = one_in(Site::pools, 3), .needs = [](const Config& c) { return c.nodes > 1; },
+  {.name = "pools", .odds = one_in(Site::pools, 3), .needs = has_peers,
+   .suits = [](const Config& c) { return !c.starts_below(pools_level - 1); },
    .excludes = "break_plan lose_majority evil lost_write lone_rot", .avoids = "AIMED old_image",
    .flag = &Config::pools},
   {.name = "rack_loss", .odds = one_in(Site::pools, 2), .needs = has_labels_and_faults, .excludes = "rot"},
@@ -242,12 +265,12 @@ std::vector<Feature> make_rows() { return {
                                  d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
   // Guarantee 5 needs a good copy of each block, so nothing else may destroy one. With an erasure code, a write also
   // makes the strip of an absent node useless for the rest of the row.
-  {.name = "block_rot", .odds = one_in(Site::block_rot, 2), .needs = survives_more,
+  {.name = "block_rot", .odds = one_in(Site::block_rot, 2), .needs = survives_more, .suits = rots_within_the_code,
    .excludes = "rot read_error journal_rot BAD_WRITES NEW_IDENTITY disk_loss replace",
    .avoids = "OWN_PLAN",
    .setup = [](FeatureDraw& d) { if (d.config.data_strips > 1) d.config.faults = bit(FaultClass::block_rot); }},
   {.name = "shards", .odds = one_in(Site::shards, 2), .is_on = [](const Config& c) { return c.shards > 1; },
-   .setup = [](FeatureDraw& d) { d.config.shards = 2 + d.below(Site::shards, 3); }},
+   .off_value = 1, .setup = [](FeatureDraw& d) { d.config.shards = 2 + d.below(Site::shards, 3); }},
   {.name = "registers", .odds = one_in(Site::registers, 2),
    .needs = [](const Config& c) { return c.holders; }, .flag = &Config::registers},
   // Faults outlast every timeout of the product, and the default grace time of ten minutes.
@@ -341,8 +364,10 @@ const Table& table() {
 bool Feature::in(const Config& config) const {
   if (flag) return config.*flag;
   if (is_on) return is_on(config);
-  return (config.faults & feature_table::table().of(*this).fault) != 0;
+  return (config.faults & fault()) != 0;
 }
+
+FaultSet Feature::fault() const { return feature_table::table().of(*this).fault; }
 
 std::span<const Feature> features() { return feature_table::table().rows(); }
 
@@ -368,22 +393,23 @@ void remove_excluded(const Feature& feature, Config& config) {
   }
 }
 
-void remove_replaced(const Feature& feature, Config& config) {
+FaultSet replaced_by(const Feature& feature, const Config& config) {
   const feature_table::Links& links = feature_table::table().of(feature);
-  config.faults &= ~links.replaced;
-  if (config.copies <= 2) config.faults &= ~links.replaced_with_2_copies;
+  return links.replaced | (config.copies <= 2 ? links.replaced_with_2_copies : 0);
 }
 
-void draw_features(Decisions& decisions, Config& config) {
+void remove_replaced(const Feature& feature, Config& config) { config.faults &= ~replaced_by(feature, config); }
+
+void draw_features(Decisions& decisions, Config& config, const RowFilter& left_out) {
   FeatureDraw draw{decisions, config};
   // One seed in eight has no basic faults. The others have each with the same chance, which differs by seed.
   if (!decisions.chance(Site::config, 1, 8)) draw.density = 1 + decisions.choose(Site::config, 6);
   draw.aimed = decisions.chance(Site::aim, 1, 5);
   draw.rare = decisions.chance(Site::rare, 1, 3);
   for (const Feature& row : features()) {
-    if (!row.odds || !row.odds(draw, is_allowed(row, config))) continue;
+    if (!row.odds || !row.odds(draw, is_allowed(row, config) && !(left_out && left_out(row)))) continue;
     remove_replaced(row, config);
-    draw.fault = feature_table::table().of(row).fault;
+    draw.fault = row.fault();
     config.faults |= draw.fault;
     if (row.flag) config.*row.flag = true;
     if (row.setup) row.setup(draw);

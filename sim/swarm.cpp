@@ -165,6 +165,7 @@ void each_number(Config& config, F field) {
   field("disks", config.disks);
   field("extent_percent", config.extent_percent);
   field("extent_spare_bytes", config.extent_spare_bytes);
+  field("drives_grow", config.drives_grow);
   field("store_memory", config.store_memory);
   field("latency_min", config.network.path.latency_min);
   field("latency_max", config.network.path.latency_max);
@@ -183,7 +184,11 @@ std::uint32_t mix_of(const Config& config) {
 
 }  // namespace
 
-Config draw_config(Decisions& d) {
+bool parse_faults(std::string_view names, FaultSet& faults) { return parse_names(names, fault_names, faults); }
+
+std::string faults_text(FaultSet faults) { return names_of(faults, fault_names); }
+
+Config draw_config(Decisions& d, const RowFilter& left_out) {
   Config config;
   static constexpr std::uint32_t node_counts[] = {1, 2, 3, 3, 3, 3, 3, 4, 5, 5};
   config.nodes = node_counts[d.choose(Site::config, std::size(node_counts))];
@@ -214,7 +219,7 @@ Config draw_config(Decisions& d) {
   if (d.chance(Site::config, 1, 4)) config.disk.write_max = milliseconds(5);
 
   draw_workload(d, config);
-  draw_features(d, config);
+  draw_features(d, config, left_out);
   for (std::uint32_t i = 0; i < config.nodes; ++i) config.starts.push_back(d.choose(Site::config, milliseconds(500)));
   config.remembered_writes = d.chance(Site::limits, 1, 2) ? std::uint32_t{max_recent}
                                                           : static_cast<std::uint32_t>(2 << d.choose(Site::limits, 3));
@@ -230,7 +235,9 @@ bool apply_override(Config& config, std::string_view word) {
   const std::string_view key = word.substr(0, equals);
   const std::string_view value = word.substr(equals + 1);
   if (key == "faults") {
-    // Features are off unless a later word switches them on.
+    // A full text names only the features that are on, after this word.
+    config.forced_faults = 0;
+    config.forced_upgrade = false;
     for (const Feature& feature : features())
       if (feature.flag) config.*feature.flag = false;
     config.data_strips = 1;
@@ -252,6 +259,7 @@ bool apply_override(Config& config, std::string_view word) {
     }
     return true;
   }
+  if (key == "forced") return parse_faults(value, config.forced_faults);
   if (key == "mix") {
     FaultSet mask = 0;
     if (!parse_names(value, op_names, mask) || mask == 0) return false;
@@ -268,7 +276,7 @@ bool apply_override(Config& config, std::string_view word) {
   const auto parsed = std::from_chars(value.data(), value.data() + value.size(), number);
   if (parsed.ec != std::errc() || parsed.ptr != value.data() + value.size()) return false;
   const auto n = static_cast<std::uint32_t>(number);
-  if (key == "nodes" && n >= 1 && n <= 30) {
+  if (key == "nodes" && n >= 1 && n <= max_nodes) {
     config.nodes = n;
     config.pool_nodes = 0;
     config.gateways = std::min(config.gateways, n - 1);
@@ -287,6 +295,7 @@ bool apply_override(Config& config, std::string_view word) {
     config.zones = std::max(config.zones, n);
   } else if (key == "data_strips" && n >= 1 && n <= 15) {
     config.data_strips = n;
+    if (n == 1) return true;
     config.journal_bytes = std::max<std::uint64_t>(config.journal_bytes, 16u << 20);
     config.max_dirty_bytes = std::max(config.max_dirty_bytes, config.journal_bytes / 2);
   } else if (key == "zones" && n >= 1) {
@@ -309,6 +318,8 @@ bool apply_override(Config& config, std::string_view word) {
     config.fault_length = milliseconds(number);
   } else if (key == "final_power") {
     config.final_power_loss = number != 0;
+  } else if (key == "forced_upgrade" && number <= 1) {
+    config.forced_upgrade = number == 1;
   } else if (key == "late_resume") {
     config.network.late_resume = number != 0;
   } else if (key == "upgrade" && n <= 2) {
@@ -329,18 +340,14 @@ bool apply_override(Config& config, std::string_view word) {
   } else if (key == "disks" && n == 1) {
     config.disks = 1;
     config.faults &= ~(bit(FaultClass::disk_loss) | bit(FaultClass::plug));
-  } else if (key == "disk_loss" && n == 1) {
-    if (is_allowed(*find_feature(key), config) || (config.break_plan && config.disks > 1))
-      config.faults |= bit(FaultClass::disk_loss);
-  } else if ((key == "rack_loss" || key == "relabel") && n == 1) {
-    if (is_allowed(*find_feature(key), config))
-      config.faults |= bit(key == "relabel" ? FaultClass::relabel : FaultClass::rack_loss);
-  } else if (key == "pool_nodes" && number <= 30 - config.nodes) {
+  } else if (key == "pool_nodes" && number <= max_nodes - config.nodes) {
     config.pool_nodes = n;
   } else if (const Feature* feature = find_feature(key); feature && feature->flag) {
     config.*feature->flag = number != 0;
     if (number != 0) remove_excluded(*feature, config);
     if (number != 0) remove_replaced(*feature, config);
+  } else if (feature && feature->fault() != 0 && number <= 1) {
+    config.faults = number == 1 ? config.faults | feature->fault() : config.faults & ~feature->fault();
   } else if (key == "check_every" && n >= 1) {
     config.check_every = n;
   } else {
@@ -353,13 +360,6 @@ bool apply_override(Config& config, std::string_view word) {
     return found;
   }
   return true;
-}
-
-Config config_of(std::uint64_t seed, const std::vector<std::string>& overrides) {
-  Decisions decisions(seed);
-  Config config = draw_config(decisions);
-  for (const std::string& word : overrides) apply_override(config, word);
-  return config;
 }
 
 namespace {
@@ -409,6 +409,8 @@ std::string override_text(const Config& config) {
 
 std::string full_text(const Config& config) {
   std::string text = shape_text(config);
+  if (config.forced_faults != 0) text += "forced=" + faults_text(config.forced_faults) + " ";
+  if (config.forced_upgrade) add(text, "forced_upgrade", 1);
   add(text, "check_every", config.check_every);
   Config copy = config;
   each_number(copy, [&](std::string_view name, auto& place) { add(text, name, place); });

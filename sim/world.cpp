@@ -22,16 +22,21 @@
 #include "sim/operators/snapshots.hpp"
 #include "sim/operators/upgrade.hpp"
 #include "sim/operators/vdi_mover.hpp"
+#include "sim/words.hpp"
 
 namespace sd::sim {
 
 namespace {
+
+const World* latest_world = nullptr;
 
 constexpr Time poll = milliseconds(20);
 // Bounds of simulated time within which a healed cluster has to do things.
 constexpr Time setup_limit = seconds(60);
 constexpr Time read_back_limit = seconds(90);
 constexpr Time endurance_limit = seconds(180);
+// How long a run waits for a forced upgrade. Faults that have not ended may prevent it, so this is no bound.
+constexpr Time upgrade_limit = seconds(60);
 
 // For four copies of each object that guests use, holes too. On the slowest paths one takes ten seconds.
 Time copying_time(const Config& config) { return 4 * config.vdis * config.workload.regions.size() * seconds(10); }
@@ -157,6 +162,7 @@ std::string_view to_string(Outcome outcome) {
   switch (outcome) {
     case Outcome::ok: return "ok";
     case Outcome::usage: return "usage";
+    case Outcome::skipped: return "skipped";
     case Outcome::assertion: return "assertion";
     case Outcome::safety: return "safety";
     case Outcome::durability: return "durability";
@@ -175,6 +181,7 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
       network(events, decisions, hash, drawn.network),
       datagrams(events, decisions, drawn.network.path, drawn.datagrams),
       sink_(sink) {
+  latest_world = this;
   if (remember_hashes) hash.remember();
   network.sink = sink;
   checkers = std::make_unique<Checkers>(*this);
@@ -207,7 +214,11 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
   faults = std::make_unique<Faults>(*this);
 }
 
-World::~World() = default;
+World::~World() {
+  if (latest_world == this) latest_world = nullptr;
+}
+
+std::uint64_t World::latest_hash() { return latest_world ? latest_world->hash.value() : 0; }
 
 void World::fail(Violation::Class kind, const std::string& what) {
   if (failed()) return;
@@ -394,7 +405,8 @@ void World::on_phase() {
       enter(Phase::chaos, config.chaos);
       break;
     case Phase::chaos:
-      if (now < phase_limit_) break;
+      if (now < faults->end()) break;
+      if (upgrade && upgrade->is_awaited() && now < phase_limit_ + upgrade_limit) break;
       if (evil && evil->about_log()) return enter(Phase::over, 0);
       if (leaves_it_to_recovery(config))
         for (auto& guest : guests) guest->stop_new_work();
@@ -558,6 +570,11 @@ Report World::finish(bool compare) {
   if (op && op->guest()) report.operations += op->guest()->operations();
   for (const auto& node : nodes) report.restarts += node->incarnations() - 1;
   report.faults = faults->count();
+  report.struck = faults->struck();
+  if (config.drift_ppm > 0) report.struck |= bit(FaultClass::drift);
+  if (evil && evil->has_lied()) report.struck |= bit(FaultClass::evil);
+  report.upgraded = upgrade && upgrade->has_begun();
+  report.level_raised = upgrade && upgrade->is_complete();
   report.excuses = excuses_;
   report.simulated = now;
   report.steps = hash.steps();
@@ -587,14 +604,17 @@ Report run_seed(std::uint64_t seed, const std::vector<std::string>& overrides, T
 
 Report run_decisions(Decisions& decisions, const std::vector<std::string>& overrides, TraceSink* sink,
                      bool remember_hashes) {
-  Config config = draw_config(decisions);
-  for (const std::string& word : overrides)
-    if (!apply_override(config, word))
-      return {Outcome::usage, "not understood: " + word, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, {}};
+  const auto config = configure(decisions, overrides);
+  if (!config) {
+    Report report;
+    report.outcome = std::ranges::all_of(overrides, is_understood) ? Outcome::skipped : Outcome::usage;
+    report.what = config.error();
+    return report;
+  }
 #ifdef SD_SIM_BUGS
   probes_reached = 0;
 #endif
-  World world(decisions, config, sink, remember_hashes);
+  World world(decisions, *config, sink, remember_hashes);
   Report report = world.run();
 #ifdef SD_SIM_BUGS
   report.probes = probes_reached;

@@ -64,6 +64,7 @@ class Watcher {
 enum class Outcome : int {
   ok = 0,
   usage = 1,
+  skipped = 2,  // the seed cannot have what the words ask for, and did not run
   assertion = 10,
   safety = 11,
   durability = 12,
@@ -83,6 +84,9 @@ struct Report {
   std::vector<TraceStep> hashes;           // after each step, if asked for
   std::vector<std::uint64_t> counts = {};  // of a run with two clusters: see sim/protection/counts.hpp
   ExcuseCounts excuses = {};
+  FaultSet struck = 0;
+  bool upgraded = false;      // a node has started as the next release
+  bool level_raised = false;  // ... and the cluster has moved to its level
 };
 
 class World {
@@ -93,6 +97,8 @@ class World {
   World& operator=(const World&) = delete;
 
   Report run();
+  // The trace hash so far of the world that this process made last, for a handler of SIGABRT. 0 if none exists.
+  static std::uint64_t latest_hash();
   // Counts the excuse for an error of this guest, or fails the run.
   void judge(const std::string& guest, const GuestError& error);
   // A guest has given up on a request, which may have reached some replicas only.

@@ -46,7 +46,8 @@ void put(std::ostream& out, std::uint64_t seed, const Report& r) {
   std::replace(what.begin(), what.end(), '\n', ' ');
   out << seed << '\t' << static_cast<int>(r.outcome) << '\t' << r.hash << '\t' << r.steps << '\t' << r.simulated << '\t'
       << r.operations << '\t' << r.errors << '\t' << r.checked_sectors << '\t' << r.faults << '\t' << r.restarts << '\t'
-      << r.inconclusive << '\t' << r.probes << '\t' << r.counts.size() << '\t';
+      << r.inconclusive << '\t' << r.probes << '\t' << r.struck << '\t' << r.upgraded << '\t' << r.level_raised << '\t'
+      << r.counts.size() << '\t';
   for (const std::uint64_t count : r.counts) out << count << '\t';
   for (const std::uint64_t count : r.excuses) out << count << '\t';
   out << what << '\n';
@@ -58,7 +59,7 @@ bool get(const std::string& line, SeedResult& result) {
   int outcome = 0;
   std::size_t counts = 0;
   in >> result.seed >> outcome >> r.hash >> r.steps >> r.simulated >> r.operations >> r.errors >> r.checked_sectors >>
-      r.faults >> r.restarts >> r.inconclusive >> r.probes >> counts;
+      r.faults >> r.restarts >> r.inconclusive >> r.probes >> r.struck >> r.upgraded >> r.level_raised >> counts;
   r.counts.resize(counts);
   for (std::uint64_t& count : r.counts) in >> count;
   for (std::uint64_t& count : r.excuses) in >> count;
@@ -90,8 +91,20 @@ void keep_heap() {
 #endif
 }
 
+int results_of_child = -1;
+
+// A failed assertion leaves no report. The trace hash so far ends the results, without a newline.
+void send_hash(int) {
+  char text[16];
+  std::uint64_t hash = World::latest_hash();
+  for (std::size_t i = sizeof text; i-- > 0; hash >>= 4) text[i] = "0123456789abcdef"[hash & 15];
+  if (::write(results_of_child, text, sizeof text) < 0) std::_Exit(1);
+}
+
 [[noreturn]] void child(std::uint64_t first, std::uint64_t end, const BatchOptions& options, int results, int errors) {
   ::dup2(errors, 2);
+  results_of_child = results;
+  ::signal(SIGABRT, send_hash);
   keep_heap();
   if (options.bug != SimBug::count) plant(options.bug);
   for (std::uint64_t seed = first; seed < end; ++seed) {
@@ -149,8 +162,14 @@ bool plant([[maybe_unused]] SimBug bug) {
 #endif
 }
 
+const SimBugInfo* find_bug(const std::string& name) {
+  for (const SimBugInfo& bug : sim_bugs)
+    if (bug.name == name) return &bug;
+  return nullptr;
+}
+
 Report run_here(std::uint64_t seed, const BatchOptions& options, TraceSink* sink, bool remember_hashes) {
-  return options.protection ? protection::run_seed(seed, make_memory_archive, sink, remember_hashes)
+  return options.protection ? protection::run_seed(seed, options.overrides, make_memory_archive, sink, remember_hashes)
                             : run_seed(seed, options.overrides, sink, remember_hashes);
 }
 
@@ -205,6 +224,8 @@ void run_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
       result.report.outcome = slow ? Outcome::liveness : Outcome::assertion;
       result.report.what = slow ? "takes too much processor time" : worker.error_text;
       result.out_of_time = slow;
+      if (WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT)
+        result.report.hash = std::strtoull(worker.text.c_str(), nullptr, 16);
       if (!slow && result.report.what.empty() && WIFSIGNALED(status))
         result.report.what = std::string("killed by ") + ::strsignal(WTERMSIG(status));
       while (result.report.what.ends_with('\n')) result.report.what.pop_back();

@@ -35,6 +35,7 @@ void run_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
                const std::function<bool(const SeedResult&)>& each);
 Report run_one(std::uint64_t seed, const BatchOptions& options);
 
+const SimBugInfo* find_bug(const std::string& name);
 // False in a build without the planted bugs.
 bool plant(SimBug bug);
 

@@ -2,274 +2,63 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
-#include <chrono>
 #include <cstdio>
 #include <fstream>
 #include <iostream>
-#include <iterator>
-#include <map>
-#include <set>
-#include <sstream>
 
 #include "apps/options/command_line.hpp"
-#include "child.hpp"
-#include "core/base/sim_probe.hpp"
-#include "count_table.hpp"
+#include "apps/sim_runs/commands.hpp"
+#include "apps/sim_runs/soak.hpp"
+#include "apps/sim_runs/words.hpp"
+#include "batch.hpp"
+#include "cluster_simulator.hpp"
 #include "epochs.hpp"
 #include "packets.hpp"
 #include "pairs.hpp"
 #include "planted_bugs.hpp"
 #include "scale.hpp"
 #include "seed_hashes.hpp"
-#include "shrink.hpp"
 #include "sim/checkers/recorded_history.hpp"
-#include "sim/protection/run.hpp"
+#include "sim/protection/plan.hpp"
 #include "sim/words.hpp"
-#include "soak.hpp"
+#include "single_run.hpp"
 #include "stopwatch.hpp"
-#include "trace_page.hpp"
 
 namespace {
 
 using namespace sd;
 using namespace sd::sim;
 
-constexpr std::size_t most_printed = 20;  // failures of one class
 constexpr std::uint64_t seeds_for_pairs = 100'000;
 
-class TextLog final : public TraceSink {
- public:
-  void line(Time at, std::string_view lane, std::string_view text) override {
-    fmt::print("{:>14.6f} ms {:<8} {}\n", static_cast<double>(at) / 1e6, lane, text);
-    std::fflush(stdout);
-  }
-};
-
-class Both final : public TraceSink {
- public:
-  Both(TraceSink* first, TraceSink* second) : first_(first), second_(second) {}
-  void line(Time at, std::string_view lane, std::string_view text) override {
-    if (first_) first_->line(at, lane, text);
-    if (second_) second_->line(at, lane, text);
-  }
-  void message(MachineId from, MachineId to, Time sent, Time arrived, std::size_t bytes) override {
-    if (second_) second_->message(from, to, sent, arrived, bytes);
-  }
-
- private:
-  TraceSink* first_;
-  TraceSink* second_;
-};
-
-std::string configuration(std::uint64_t seed, const BatchOptions& options) {
-  return options.protection ? protection::plan_text(seed) : to_text(config_of(seed, options.overrides));
+int refuse(const std::string& why) {
+  fmt::print(stderr, "{}\n", why);
+  return static_cast<int>(Outcome::usage);
 }
 
-// Whether it means something to a cluster of some size. A misspelt word must not pass for a test of what it names.
-bool understood(const std::string& word) {
-  Config small, large;
-  large.nodes = 30;
-  large.gateways = 29;
-  return apply_override(large, word) || apply_override(small, word);
+// Empty if the words are good. A misspelt word must not pass for a test of what it names.
+std::string check_words(const BatchOptions& options) {
+  if (options.protection) return protection::check_words(options.overrides);
+  for (const std::string& word : options.overrides)
+    if (!is_understood(word)) return "not understood: " + word;
+  const std::string why = contradiction(options.overrides);
+  return why.empty() ? "" : "contradictory words: " + why;
 }
 
-void print_report(std::uint64_t seed, const Report& r, double real) {
-  fmt::print("seed {}: {}{}{}\n", seed, to_string(r.outcome), r.what.empty() ? "" : ": ", r.what);
-  fmt::print(
-      "trace hash {:016x}, {} steps, {:.1f} s simulated, {} operations ({} errors), {} sectors checked, {} faults, {} "
-      "restarts",
-      r.hash, r.steps, static_cast<double>(r.simulated) / 1e9, r.operations, r.errors, r.checked_sectors, r.faults,
-      r.restarts);
-  if (r.inconclusive > 0) fmt::print(", {} sectors undecided", r.inconclusive);
-  if (real > 0)
-    fmt::print("; {:.0f} steps/s, {:.0f} times real time", static_cast<double>(r.steps) / real,
-               static_cast<double>(r.simulated) / 1e9 / real);
-  fmt::print("\n");
-}
-
-const SimBugInfo* find_bug(const std::string& name) {
-  for (const SimBugInfo& bug : sim_bugs)
-    if (bug.name == name) return &bug;
-  return nullptr;
-}
-
-int one_seed(std::uint64_t seed, const BatchOptions& options, bool log, const std::string& page_file) {
-  if (options.bug != SimBug::count) plant(options.bug);
-  fmt::print("{}\n", configuration(seed, options));
-  TextLog text;
-  TracePage page;
-  Both sink(log ? &text : nullptr, page_file.empty() ? nullptr : &page);
-  const auto start = RealClock::now();
-  const Report report = run_here(seed, options, log || !page_file.empty() ? &sink : nullptr);
-  print_report(seed, report, seconds_since(start));
-  if (!page_file.empty())
-    std::ofstream(page_file) << page.html("seed " + std::to_string(seed) + " " + configuration(seed, options), report);
-  return static_cast<int>(report.outcome);
-}
-
-// How often the seeds reach rare paths. A path that none of them takes must be one that a scenario does.
-class ProbeTable {
- public:
-  void add(const SeedResult& result) {
-    for (std::size_t i = 0; i < std::size(probes); ++i) {
-      if (!result.report.probes[i]) continue;
-      if (seeds_[i]++ == 0 || result.seed < first_[i]) first_[i] = result.seed;
-    }
-  }
-  bool complete() const {
-    for (std::size_t i = 0; i < std::size(probes); ++i)
-      if (seeds_[i] == 0 && !is_of_scenario(i)) return false;
-    return true;
-  }
-  void record(RecordedSeeds& recorded) const {
-    for (std::size_t i = 0; i < std::size(probes); ++i)
-      if (seeds_[i] != 0 && !is_of_scenario(i)) recorded.on_found(probes[i].name, first_[i]);
-  }
-  // False if one is missing.
-  bool print() const {
-    std::size_t never = 0;
-    std::size_t missing = 0;
-    for (std::size_t i = 0; i < std::size(probes); ++i) {
-      const bool of_scenario = is_of_scenario(i);
-      never += seeds_[i] == 0;
-      missing += seeds_[i] == 0 && !of_scenario;
-      fmt::print("{:<26} {:<19} {}\n", probes[i].name,
-                 seeds_[i] != 0 ? fmt::format("{:>6}, first {:>5}", seeds_[i], first_[i])
-                 : of_scenario  ? "a scenario only"
-                                : "NEVER",
-                 probes[i].what);
-    }
-    fmt::print("{} of {} probes reached, {} only by scenarios, {} never\n", std::size(probes) - never,
-               std::size(probes), never - missing, missing);
-    return missing == 0;
-  }
-
- private:
-  static bool is_of_scenario(std::size_t i) {
-    return std::ranges::count(probes_of_scenarios, static_cast<Probe>(i)) > 0;
-  }
-
-  std::array<std::uint64_t, std::size(probes)> seeds_{};
-  std::array<std::uint64_t, std::size(probes)> first_{};
-};
-
-int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& options, bool keep_going,
-               bool show_probes) {
-  const auto start = RealClock::now();
-  std::uint64_t runs = 0;
-  std::uint64_t steps = 0;
-  std::uint64_t simulated = 0;
-  std::uint64_t operations = 0;
-  std::uint64_t faults = 0;
-  std::map<Outcome, std::vector<std::uint64_t>> failures;
-  ProbeTable probe_table;
-  CountTable count_table;
-  ExcuseCounts excused{}, excused_seeds{};
-  run_seeds(first, last, options, [&](const SeedResult& result) {
-    probe_table.add(result);
-    count_table.add(result.report);
-    for (std::size_t i = 0; i < excused.size(); ++i) {
-      excused[i] += result.report.excuses[i];
-      excused_seeds[i] += result.report.excuses[i] > 0;
-    }
-    ++runs;
-    steps += result.report.steps;
-    simulated += result.report.simulated;
-    operations += result.report.operations;
-    faults += result.report.faults;
-    if (result.report.outcome == Outcome::ok) return true;
-    failures[result.report.outcome].push_back(result.seed);
-    if (failures[result.report.outcome].size() <= most_printed)
-      fmt::print("seed {}: {}: {}\n", result.seed, to_string(result.report.outcome), result.report.what);
-    std::fflush(stdout);
-    return keep_going;
-  });
-  const double real = seconds_since(start);
-  for (std::size_t i = 0; i < excused.size(); ++i)
-    if (excused[i] > 0)
-      fmt::print("excused: {}: {} errors, seeds: {}\n", excuse_names[i], excused[i], excused_seeds[i]);
-  fmt::print(
-      "{} seeds in {:.1f} s: {:.0f} seeds/min, {:.0f} steps/s, {:.0f} times real time, {} operations, {} faults\n",
-      runs, real, 60.0 * static_cast<double>(runs) / real, static_cast<double>(steps) / real,
-      static_cast<double>(simulated) / 1e9 / real, operations, faults);
-  for (const auto& [outcome, seeds] : failures) {
-    fmt::print("{} failures of {}:", seeds.size(), to_string(outcome));
-    for (std::size_t i = 0; i < seeds.size() && i < 20; ++i) fmt::print(" {}", seeds[i]);
-    fmt::print("\n");
-  }
-  const bool all_reached = !show_probes || (options.protection ? count_table.print() : probe_table.print());
-  if (!failures.empty()) return static_cast<int>(failures.begin()->first);
-  return all_reached ? 0 : static_cast<int>(Outcome::liveness);
-}
-
-// Runs the recorded seeds, and then those of the range until every probe is reached.
-int reach_probes(std::uint64_t first, std::uint64_t last, const BatchOptions& options, RecordedSeeds& recorded) {
-  ProbeTable table;
-  Outcome outcome = Outcome::ok;
-  const auto add = [&](const SeedResult& result) {
-    table.add(result);
-    if (result.report.outcome != Outcome::ok) {
-      outcome = result.report.outcome;
-      print_report(result.seed, result.report, 0);
-    }
-    return !table.complete();
-  };
-  std::set<std::uint64_t> known;
-  for (const ProbeInfo& probe : probes)
-    if (const auto seed = recorded.find(probe.name)) known.insert(*seed);
-  for (const std::uint64_t seed : known) run_seeds(seed, seed, options, add);
-  if (!table.complete()) run_seeds(first, last, options, add);
-  table.record(recorded);
-  return static_cast<int>(table.print() || outcome != Outcome::ok ? outcome : Outcome::liveness);
-}
-
-int check_determinism(std::uint64_t first, std::uint64_t last, const BatchOptions& options) {
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
-    const Report a = run_here(seed, options, nullptr, true);
-    const Report b = run_here(seed, options, nullptr, true);
-    const auto step = TraceHash::first_difference(a.hashes, b.hashes);
-    if (step >= 0 || a.hash != b.hash) {
-      fmt::print("seed {}: the two runs differ first at {}\n", seed, TraceHash::difference(a.hashes, b.hashes));
-      return static_cast<int>(Outcome::nondeterminism);
-    }
-    fmt::print("seed {}: {:016x} twice, {} steps\n", seed, a.hash, a.steps);
-  }
-  return 0;
-}
-
-// Runs a seed and writes every choice that it made.
-int write_decisions(const std::string& file, std::uint64_t seed, const BatchOptions& options) {
-  if (options.bug != SimBug::count) plant(options.bug);
-  Decisions decisions(seed);
-  decisions.record();
-  const Report report = run_decisions(decisions, options.overrides);
-  print_report(seed, report, 0);
-  std::ofstream out(file);
-  out << decisions.text();
-  if (!out.flush()) {
-    fmt::print(stderr, "cannot write {}\n", file);
-    return 1;
-  }
-  return static_cast<int>(report.outcome);
-}
-
-// Runs by the choices of such a file, with the same overrides and planted bug; says so if this program would choose
-// otherwise.
-int replay_decisions(const std::string& file, const BatchOptions& options) {
-  std::ifstream in(file);
-  const std::string text{std::istreambuf_iterator<char>(in), {}};
-  auto decisions = Decisions::parse(text);
-  if (!decisions) {
-    fmt::print(stderr, "{} is no log of decisions; --write-decisions writes one\n", file);
-    return 1;
-  }
-  if (options.bug != SimBug::count) plant(options.bug);
-  const Report report = run_decisions(*decisions, options.overrides);
-  print_report(decisions->seed(), report, 0);
-  if (!decisions->diverged()) return static_cast<int>(report.outcome);
-  fmt::print("the log does not fit this program or these overrides from {}\n", decisions->divergence());
-  return static_cast<int>(Outcome::nondeterminism);
+// Reads a saved run. The words of the command line change it.
+std::expected<runs::SavedRun, std::string> load(const std::string& file, BatchOptions& options) {
+  auto saved = runs::read_saved_run(file);
+  if (!saved) return saved;
+  if (saved->simulator != "protection" && (options.protection || saved->simulator != "cluster"))
+    return std::unexpected(file + " is a run of the simulator \"" + saved->simulator +
+                           "\"; sheepsim replays cluster (without --protection) and protection, servicesim s3 and nfs");
+  options.protection = saved->simulator == "protection";
+  // A full configuration stays whole: later words are forced on it.
+  const runs::Words& words = saved->run.words;
+  const auto forced = forced_words(words);
+  options.overrides = runs::merged({forced.begin(), forced.end()}, options.overrides);
+  options.overrides.insert(options.overrides.begin(), words.begin(), words.end() - std::ssize(forced));
+  return saved;
 }
 
 // The verdict on what real clients recorded.
@@ -303,14 +92,15 @@ int check_history(const std::string& file) {
 
 int main(int argc, char** argv) {
   sd::options::CommandLine app(
-      "Runs Sheepdog clusters in a simulated world.\n\nExit: 0 all is well, 1 usage, 10 assertion, 11 safety, 12 "
+      "Runs Sheepdog clusters in a simulated world.\n\nExit: 0 all is well, 1 usage, 2 no seed can have the words, 10 "
+      "assertion, 11 safety, 12 "
       "durability, 13 liveness, 14 leak, "
       "15 nondeterminism.");
   std::uint64_t seed = 0;
   std::string range;
   std::string bug_name;
   std::string page_file;
-  std::string regression_file;
+  std::string out;
   std::string replay_file;
   std::string history_file;
   std::string decisions_to_write;
@@ -336,14 +126,12 @@ int main(int argc, char** argv) {
   app.option("--seeds", range, "run many: A..B");
   app.flag("--protection", options.protection, "run two clusters with a mirror, groups, schedules and the trash");
   app.option("--soak", soak_time,
-             "run new seeds for this long (90s, 30m, 8h) and keep each failure as a regression file; --seed gives the "
+             "run new seeds for this long (90s, 30m, 8h) and save each failure; --seed gives the "
              "first")
-      .check([](const std::string& text) {
-        return parse_soak_time(text) ? "" : "expected a time such as 90s, 30m or 8h";
-      });
+      .check(runs::check_soak_time);
   app.flag("--pairs", pairs, "list the faults and features that no seed draws together; --seeds chooses the sample");
   app.option("--jobs", options.jobs, "processes for --seeds and --soak").range(1, 64);
-  app.option("--timeout", options.seconds_per_seed, "with --seeds or --soak: seconds of CPU time for a seed");
+  app.option("--timeout", options.seconds_per_seed, "except with a plain --seed: seconds of CPU time for a seed");
   app.flag("--first", stop_at_first, "with --seeds or --soak: stop at the first failure");
   app.flag("--check-determinism", determinism, "run each seed twice and compare every step");
   app.option("--write-hashes", hashes_to_write, "with --seeds: write the trace hash of each to this file");
@@ -359,12 +147,12 @@ int main(int argc, char** argv) {
            "reached that no scenario takes");
   app.option("--recorded", recorded_file,
              "with --bug, --bugs or --probes: try the seeds in this file first, and --seeds only as far as needed");
-  app.flag("--shrink", do_shrink, "with --seed: make the failing run smaller and write a regression file");
-  app.flag("--keep", keep, "with --seed: write its configuration, every field, as a regression file");
-  app.option("--out", regression_file,
-             "where --shrink and --keep write (default: sim/regressions/OUTCOME-SEED.txt); with --soak a directory "
+  app.flag("--shrink", do_shrink, "with --seed or --replay: make the failing run smaller and save it");
+  app.flag("--keep", keep, "with --seed or --replay: save the run with its commit, outcome and trace hash");
+  app.option("--out", out,
+             "where --shrink and --keep write (default: OUTCOME-SEED.txt and seed-SEED.txt); with --soak a directory "
              "(default: soak-failures)");
-  app.option("--replay", replay_file, "run a regression file");
+  app.option("--replay", replay_file, "run a saved run, and say whether it is still the same");
   app.option(
       "--check-history", history_file,
       "judge what real clients recorded (sim/checkers/recorded_history.hpp has the format); - is standard input");
@@ -379,13 +167,21 @@ int main(int argc, char** argv) {
       "key=value: nodes, gateways, copies, zones, vdis, guests, ops, depth, regions, chaos_ms, gap_ms, length_ms, "
       "final_power, check_every, data_strips, disks, loops, shards, disk_loss, cache_file, baselines, snapshots, "
       "datagrams, "
-      "extents, upgrade, upgrade_from, pools; faults=a,b or none; mix=a,b");
+      "extents, upgrade, upgrade_from, pools; faults=a,b or none; FAULT=1 or 0; mix=a,b. With --protection: faults, "
+      "chaos_ms, and SWITCH=1 or 0");
   if (const auto code = app.parse(argc, argv, 1)) return *code;
-  if (options.protection && (!options.overrides.empty() || pairs || do_shrink || keep || !soak_time.empty() ||
-                             !replay_file.empty() || !decisions_to_write.empty() || !decisions_to_replay.empty())) {
-    fmt::print(stderr, "--protection takes no overrides, regression or decision files, --soak or --pairs\n");
-    return 1;
+  std::optional<runs::SavedRun> saved;
+  if (app.given("--replay")) {
+    auto loaded = load(replay_file, options);
+    if (!loaded) return refuse(loaded.error());
+    saved = std::move(*loaded);
+    if (!app.given("--soak")) seed = saved->run.seed;
+    if (bug_name.empty()) bug_name = saved->run.bug;
   }
+  if (options.protection && (pairs || !decisions_to_write.empty() || !decisions_to_replay.empty()))
+    return refuse("--protection takes no decision files or --pairs");
+  if ((keep || do_shrink) && (app.given("--seeds") || app.given("--soak")))
+    return refuse("--keep and --shrink take one run: give --seed or --replay");
   const bool searches = bugs || !bug_name.empty() || (show_probes && !options.protection);
   if (!recorded_file.empty() && !(searches && app.given("--seeds"))) {
     fmt::print(stderr, "--recorded needs --seeds, and --bug, --bugs, or --probes without --protection\n");
@@ -395,34 +191,12 @@ int main(int argc, char** argv) {
   if (scale != 0) return measure_scale(static_cast<std::uint32_t>(std::min<std::uint64_t>(scale, 100)));
   if (packets) return measure_packets();
   if (!history_file.empty()) return check_history(history_file);
-  if (!replay_file.empty()) {
-    std::ifstream in(replay_file);
-    if (!in) {
-      fmt::print(stderr, "cannot read {}\n", replay_file);
-      return 1;
-    }
-    for (std::string line; std::getline(in, line);) {
-      if (line.starts_with("seed "))
-        seed = std::stoull(line.substr(5));
-      else if (!line.empty() && line[0] != '#')
-        options.overrides.push_back(line);
-    }
-  }
-  for (const std::string& word : options.overrides)
-    if (!understood(word)) {
-      fmt::print(stderr, "not understood: {}\n", word);
-      return 1;
-    }
-  // A regression file records a run as it was, whatever the table of features says now.
-  if (const std::string why = replay_file.empty() ? contradiction(options.overrides) : ""; !why.empty()) {
-    fmt::print(stderr, "contradictory words: {}\n", why);
-    return 1;
-  }
+  if (const std::string why = check_words(options); !why.empty()) return refuse(saved ? replay_file + ": " + why : why);
   const SimBugInfo* bug = nullptr;
   if (!bug_name.empty()) {
     bug = find_bug(bug_name);
     if (!bug) {
-      fmt::print(stderr, "no such bug; there are:\n");
+      fmt::print(stderr, "no such bug: {}; there are:\n", bug_name);
       for (const SimBugInfo& known : sim_bugs) fmt::print(stderr, "  {:<24} {}\n", known.name, known.what);
       return 1;
     }
@@ -431,14 +205,15 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "this build has no planted bugs; configure with SD_SIM_BUGS=ON\n");
     return 1;
   }
+  ClusterSimulator simulator(options);
+  runs::Run run{seed, options.overrides, bug_name};
   if (app.given("--soak")) {
     if (app.given("--seeds")) {
       fmt::print(stderr, "--soak chooses its own seeds; --seed gives the first\n");
       return 1;
     }
-    if (bug) options.bug = bug->id;
-    return soak(*parse_soak_time(soak_time), app.given("--seed") ? std::optional(seed) : std::nullopt,
-                regression_file.empty() ? "soak-failures" : regression_file, options, stop_at_first);
+    if (!app.given("--seed")) run.seed = runs::random_first_seed();
+    return runs::soak(simulator, run, *runs::parse_soak_time(soak_time), out, stop_at_first);
   }
   if (pairs && !app.given("--seeds")) return report_pairs(1, seeds_for_pairs, options.overrides);
   if (app.given("--seeds")) {
@@ -479,26 +254,15 @@ int main(int argc, char** argv) {
   }
   if (determinism) return check_determinism(seed, seed, options);
   if (!decisions_to_write.empty()) return write_decisions(decisions_to_write, seed, options);
-  if (keep) {
-    if (regression_file.empty()) regression_file = fmt::format("sim/regressions/seed-{}.txt", seed);
-    std::ofstream(regression_file) << regression_text(seed, config_of(seed, options.overrides));
-    fmt::print("written to {}\n", regression_file);
-    return 0;
-  }
-  if (do_shrink) {
-    const Report report = run_one(seed, options);
-    print_report(seed, report, 0);
-    if (report.outcome == Outcome::ok) return 0;
-    const Shrunk shrunk = shrink(seed, options, report, [](const std::string& text) {
-      fmt::print("  {}\n", text);
-      std::fflush(stdout);
-    });
-    if (regression_file.empty())
-      regression_file = fmt::format("sim/regressions/{}-{}.txt", to_string(shrunk.report.outcome), shrunk.seed);
-    std::ofstream(regression_file) << regression_text(shrunk);
-    print_report(shrunk.seed, shrunk.report, 0);
-    fmt::print("{} runs; written to {}\n", shrunk.tries, regression_file);
-    return static_cast<int>(shrunk.report.outcome);
+  if (keep) return runs::keep(simulator, run, out);
+  if (do_shrink) return runs::shrink(simulator, run, out);
+  if (saved) {
+    print_configuration(seed, options);
+    const int code = runs::replay(simulator, *saved, run);
+    if (!log && page_file.empty()) return code;
+    // In this process, where an assertion would have prevented the comparison.
+    const int again = one_seed(seed, options, log, page_file);
+    return code != 0 ? code : again;
   }
   return one_seed(seed, options, log, page_file);
 }

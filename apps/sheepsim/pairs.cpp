@@ -5,6 +5,7 @@
 #include <array>
 
 #include "sim/features.hpp"
+#include "sim/words.hpp"
 
 namespace sd::sim {
 
@@ -18,10 +19,11 @@ PairCounts count_pairs(std::uint64_t first, std::uint64_t last, const std::vecto
   PairCounts counts(rows.size(), std::vector<std::uint64_t>(rows.size()));
   std::vector<std::size_t> on;
   for (std::uint64_t seed = first; seed - first <= last - first; ++seed) {
-    const Config config = config_of(seed, words);
+    const auto config = config_of(seed, words);
+    if (!config) continue;
     on.clear();
     for (std::size_t i = 0; i < rows.size(); ++i)
-      if (rows[i].in(config)) on.push_back(i);
+      if (rows[i].in(*config)) on.push_back(i);
     for (const std::size_t a : on)
       for (const std::size_t b : on) ++counts[a][b];
   }

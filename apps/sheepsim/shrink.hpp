@@ -1,29 +1,11 @@
-// Makes a failing run smaller: fewer nodes, guests, operations, regions and kinds of trouble, keeping only what still
-// fails by the same checker.
+// How a failing run can be made smaller: fewer nodes, guests, operations, regions, features and kinds of trouble.
 #pragma once
-#include <cstdint>
-#include <string>
-#include <vector>
-
-#include "child.hpp"
+#include "apps/sim_runs/saved_run.hpp"
 
 namespace sd::sim {
 
-struct Shrunk {
-  std::uint64_t seed = 0;
-  std::vector<std::string> overrides;
-  Report report;
-  unsigned tries = 0;
-};
-
-// `report` is how the run fails now. Each reduction is tried with the same seed and with a few next to it, since a
-// smaller run is another run. `say` is told of progress.
-Shrunk shrink(std::uint64_t seed, const BatchOptions& options, const Report& report, void (*say)(const std::string&));
-
-// A regression file: `seed N` and a word on each line, with the failure as a comment. The tests run every one and want
-// it to pass.
-std::string regression_text(const Shrunk& shrunk);
-std::string regression_text(std::uint64_t seed, const Config& config);
-std::string regression_text(std::uint64_t seed, const Config& config, const Report& failure);
+// The run's words are a full configuration.
+std::vector<runs::Words> cluster_reductions(const runs::Run& run);
+std::vector<runs::Words> protection_reductions(const runs::Run& run);
 
 }  // namespace sd::sim

@@ -46,9 +46,31 @@ std::vector<std::string_view> Faults::goals() {
   return names;
 }
 
-Faults::Faults(World& world, Workload& workload) : world_(world), sim_(world.sim), workload_(workload) {
-  for (const Kind& kind : kinds())
-    if (sim_.one_in(kind.run == &Faults::cut_power ? 2 : 4)) enabled_.push_back(kind);
+std::string Faults::word_for(std::string_view goal) {
+  std::string word(goal);
+  std::ranges::replace(word, ' ', '_');
+  return word;
+}
+
+runs::Words Faults::words() {
+  runs::Words all;
+  for (const Kind& kind : kinds()) all.push_back(word_for(kind.name));
+  return all;
+}
+
+runs::Words Faults::enabled() const {
+  runs::Words all;
+  for (const Kind& kind : enabled_) all.push_back(word_for(kind.name));
+  return all;
+}
+
+Faults::Faults(World& world, Workload& workload, const Settings& settings)
+    : world_(world), sim_(world.sim), workload_(workload) {
+  for (const Kind& kind : kinds()) {
+    const bool drawn = sim_.one_in(kind.run == &Faults::cut_power ? 2 : 4);
+    if (settings.faults ? std::ranges::count(*settings.faults, word_for(kind.name)) > 0 : drawn)
+      enabled_.push_back(kind);
+  }
 }
 
 void Faults::arm() {

@@ -1,13 +1,17 @@
 // The faults of one run. Each seed enables a few kinds, so that no kind always hides the effects of another.
 #pragma once
+#include "proptests/services/settings.hpp"
 #include "proptests/services/workload.hpp"
 
 namespace sd::servicesim {
 
 class Faults {
  public:
-  Faults(World& world, Workload& workload);
+  Faults(World& world, Workload& workload, const Settings& settings);
   static std::vector<std::string_view> goals();
+  static std::string word_for(std::string_view goal);  // its name in `faults=`
+  static runs::Words words();                          // of all kinds
+  runs::Words enabled() const;
 
   // Starts a fault between one of the next changes of a VDI and its reply.
   void arm();

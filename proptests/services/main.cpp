@@ -6,13 +6,18 @@
 #include <charconv>
 #include <chrono>
 #include <cstdio>
+#include <ranges>
 
 #include "apps/options/command_line.hpp"
 #include "apps/sheepsim/recorded_seeds.hpp"
+#include "apps/sim_runs/commands.hpp"
+#include "apps/sim_runs/soak.hpp"
+#include "apps/sim_runs/words.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_bug_list.hpp"
 #include "proptests/services/batch.hpp"
 #include "proptests/services/run.hpp"
+#include "proptests/services/service_simulator.hpp"
 
 namespace sd::servicesim {
 namespace {
@@ -63,11 +68,15 @@ bool run_seeds(const Subject& subject, const Batch& batch, bool print_counts) {
     fmt::print("never reached: {}\n", goal);
     passed = false;
   }
+  ServiceSimulator simulator(subject, batch.jobs);
+  simulator.count(batch, result);
+  if (simulator.summarize(to_words(batch.settings)) != 0) passed = false;
   fmt::print("{} seeds in {:.1f} s, trace hash {:016x}\n", count,
              std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count(), result.hash);
   if (!result.failed.empty())
-    fmt::print("{} failures of {}: {}\nreplay: servicesim {} --seed {} --trace\n", result.failed.size(), subject.name,
-               fmt::join(result.failed, " "), subject.name, *result.failed.begin());
+    fmt::print("{} failures of {}: {}\nreplay: servicesim {} --seed {} --trace {}\n", result.failed.size(),
+               subject.name, fmt::join(std::views::keys(result.failed), " "), subject.name,
+               result.failed.begin()->first, fmt::join(to_words(batch.settings), " "));
   return passed;
 }
 
@@ -79,8 +88,8 @@ std::optional<std::uint64_t> catching_seed(const Subject& subject, Batch batch, 
     const BatchResult result = run_batch(subject, batch);
     plant(SimBug::count);
     if (result.failed.empty()) break;
-    const std::uint64_t seed = *result.failed.begin();
-    if (run_batch(subject, {.first = seed, .last = seed}).failed.empty()) return seed;
+    const std::uint64_t seed = result.failed.begin()->first;
+    if (run_batch(subject, {.first = seed, .last = seed, .settings = batch.settings}).failed.empty()) return seed;
     batch.first = seed + 1;
   }
   return std::nullopt;
@@ -88,7 +97,7 @@ std::optional<std::uint64_t> catching_seed(const Subject& subject, Batch batch, 
 
 bool catches(const Subject& subject, const Batch& batch, SimBug bug, sim::RecordedSeeds& recorded) {
   auto seed = recorded.find(bug_name(bug));
-  if (seed) seed = catching_seed(subject, {.first = *seed, .last = *seed}, bug);
+  if (seed) seed = catching_seed(subject, {.first = *seed, .last = *seed, .settings = batch.settings}, bug);
   if (!seed) seed = catching_seed(subject, batch, bug);
   if (seed) recorded.on_found(bug_name(bug), *seed);
   fmt::print("{}: {}\n", bug_name(bug), seed ? fmt::format("caught by seed {}", *seed) : "NOT CAUGHT");
@@ -112,8 +121,9 @@ int misuse(std::string_view text) {
 }
 
 int run_program(int argc, char** argv) {
-  std::string service, seeds = "1..1000", bug, recorded_file;
-  bool trace = false, bugs = false, counts = false;
+  std::string service, seeds = "1..1000", bug, recorded_file, replay_file, soak_time, out;
+  bool trace = false, bugs = false, counts = false, keep = false, shrink = false;
+  runs::Words words;
   Batch batch;
   std::vector<std::string> bug_names;
   for (const ServiceBug& one : service_bugs) bug_names.emplace_back(bug_name(one.bug));
@@ -127,10 +137,41 @@ int run_program(int argc, char** argv) {
   line.flag("--bugs", bugs, "Plant each bug in turn; a seed must catch it");
   line.option("--bug", bug, "Plant this bug").one_of(bug_names);
   line.option("--recorded", recorded_file, "With --bugs: try the seeds in this file first");
+  line.flag("--keep", keep, "Save the run of --seed or --replay with its commit, outcome and trace hash");
+  line.flag("--shrink", shrink, "Make the failing run of --seed or --replay smaller, and save it");
+  line.option("--replay", replay_file, "Run a saved run, and say whether it is still the same");
+  line.option("--soak", soak_time, "Run new seeds for this long (90s, 30m, 8h), and save each failure")
+      .check(runs::check_soak_time);
+  line.option("--out", out, "The file for --keep and --shrink, or the directory for --soak");
+  line.option("words", words, "nodes=N, bursts=N, faults=a,b or none");
   if (const auto code = line.parse(argc, argv)) return *code;
+  std::optional<runs::SavedRun> saved;
+  if (line.given("--replay")) {
+    auto loaded = runs::read_saved_run(replay_file);
+    if (!loaded) return misuse(loaded.error());
+    saved = std::move(*loaded);
+    if (saved->simulator != service)
+      return misuse(fmt::format("{} is a run of the simulator \"{}\", not {}", replay_file, saved->simulator, service));
+    if (line.given("--seeds") || bugs || batch.twice)
+      return misuse("--replay excludes --seeds, --bugs and --check-determinism");
+    seeds = std::to_string(saved->run.seed);
+    words = runs::merged(saved->run.words, words);
+    if (bug.empty()) bug = saved->run.bug;
+    if (!bug.empty() && std::ranges::count(bug_names, bug) == 0) return misuse(replay_file + ": no such bug: " + bug);
+  }
+  const auto settings = parse_settings(words);
+  if (!settings) return misuse(settings.error());
+  batch.settings = *settings;
   if (!parse_seeds(seeds, batch)) return misuse("--seeds must be a number or a rising range, such as 1..1000");
   if (trace && (batch.first != batch.last || bugs || batch.twice))
     return misuse("--trace needs --seed N, and excludes --bugs and --check-determinism");
+  const bool soaks = line.given("--soak");
+  if ((keep || shrink) && (batch.first != batch.last || soaks))
+    return misuse("--keep and --shrink take one run: give --seed or --replay");
+  if (soaks && line.given("--seeds") && batch.first != batch.last)
+    return misuse("--soak chooses its own seeds; --seed gives the first");
+  if ((keep || shrink || soaks) && (trace || bugs || batch.twice))
+    return misuse("--keep, --shrink and --soak exclude --trace, --bugs and --check-determinism");
   if ((bugs || !bug.empty()) && !plant(SimBug::count))
     return misuse("this build has no planted bugs; use the sim preset");
 
@@ -139,8 +180,16 @@ int run_program(int argc, char** argv) {
   if (!recorded) return options::exit_usage;
   if (bugs) return run_bugs(subject, batch, bug, *recorded) ? 0 : 1;
   if (!bug.empty()) plant(std::ranges::find(sim_bugs, bug, &SimBugInfo::name)->id);
+  ServiceSimulator simulator(subject, batch.jobs);
+  const runs::Run run{soaks && !line.given("--seeds") ? runs::random_first_seed() : batch.first, words, bug};
+  if (soaks) return runs::soak(simulator, run, *runs::parse_soak_time(soak_time), out, false);
+  if (keep) return runs::keep(simulator, run, out);
+  if (shrink) return runs::shrink(simulator, run, out);
+  if (saved)
+    if (const int code = runs::replay(simulator, *saved, run); !trace) return code;
   if (!trace) return run_seeds(subject, batch, counts) ? 0 : 1;
-  fmt::print("seed {} passed, trace hash {:016x}\n", batch.first, run_seed(subject, batch.first, true).hash);
+  fmt::print("seed {} passed, trace hash {:016x}\n", batch.first,
+             run_seed(subject, batch.first, batch.settings, true).hash);
   return 0;
 }
 

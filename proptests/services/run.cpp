@@ -10,9 +10,9 @@ namespace sd::servicesim {
 
 namespace {
 
-constexpr unsigned bursts = 8, steps_per_client = 4, most_clients = 10;
+constexpr unsigned steps_per_client = 4, most_clients = 10;
 
-void run_bursts(Fiber& fiber, World& world, Workload& workload, Faults& faults) {
+void run_bursts(Fiber& fiber, World& world, Workload& workload, Faults& faults, unsigned bursts) {
   Scheduler& sim = world.sim;
   unsigned clients = 0;
   for (unsigned burst = 0; burst < bursts; ++burst) {
@@ -86,7 +86,7 @@ void check_pool_quota(Fiber& fiber, World& world, Workload& workload) {
   sim.reach("pool filled");
 }
 
-void run_phases(Fiber& fiber, World& world, Workload& workload, Faults& faults) {
+void run_phases(Fiber& fiber, World& world, Workload& workload, Faults& faults, unsigned bursts) {
   Scheduler& sim = world.sim;
   if (sim.one_in(5)) world.level = services::services_level - 1;
   if (sim.one_in(2)) world.quota = 1ull << 30;
@@ -94,7 +94,7 @@ void run_phases(Fiber& fiber, World& world, Workload& workload, Faults& faults) 
   for (std::size_t node = 0; node < world.nodes.size(); ++node) world.start(node);
   sim.sleep(fiber, sim.below(seconds(4)));
   workload.set_up(fiber);
-  run_bursts(fiber, world, workload, faults);
+  run_bursts(fiber, world, workload, faults, bursts);
 
   faults.heal(fiber);
   workload.verify(fiber, std::nullopt);
@@ -113,20 +113,45 @@ void run_phases(Fiber& fiber, World& world, Workload& workload, Faults& faults) 
   for (Process* process : world.nodes) process->stop();
 }
 
-}  // namespace
-
-Report run_seed(const Subject& subject, std::uint64_t seed, bool tracing) {
-  Scheduler sim(seed, tracing);
+services::ServiceKind draw_kind(const Subject& subject, Scheduler& sim) {
   services::ServiceKind kind = subject.kind();
   if (sim.one_in(3)) kind.catalog.cache_bytes = 64u << 10;
   if (sim.one_in(2)) kind.catalog.checkpoint_frames = std::uint64_t{8} << sim.below(5);
-  World world(sim, std::move(kind));
-  const auto workload = subject.workload(world);
-  Faults faults(world, *workload);
-  sim.spawn([&](Fiber& fiber) { run_phases(fiber, world, *workload, faults); });
-  sim.run();
-  if (!world.attachments.empty()) sim.fail("a stopped node keeps {} attached", world.attachments[0]->vdi->name);
-  return sim.report();
+  return kind;
+}
+
+// A run before its first event.
+struct Stage {
+  Stage(const Subject& subject, std::uint64_t seed, const Settings& settings, bool tracing)
+      : sim(seed, tracing),
+        world(sim, draw_kind(subject, sim)),
+        workload(subject.workload(world)),
+        faults(world, *workload, settings) {
+    if (settings.nodes) world.nodes.resize(*settings.nodes);
+  }
+
+  Scheduler sim;
+  World world;
+  std::unique_ptr<Workload> workload;
+  Faults faults;
+};
+
+}  // namespace
+
+Report run_seed(const Subject& subject, std::uint64_t seed, const Settings& settings, bool tracing) {
+  Stage stage(subject, seed, settings, tracing);
+  World& world = stage.world;
+  world.sim.spawn([&](Fiber& fiber) { run_phases(fiber, world, *stage.workload, stage.faults, settings.bursts); });
+  world.sim.run();
+  if (!world.attachments.empty()) world.sim.fail("a stopped node keeps {} attached", world.attachments[0]->vdi->name);
+  return world.sim.report();
+}
+
+Settings settings_of(const Subject& subject, std::uint64_t seed, Settings settings) {
+  const Stage stage(subject, seed, settings, false);
+  settings.nodes = static_cast<unsigned>(stage.world.nodes.size());
+  settings.faults = stage.faults.enabled();
+  return settings;
 }
 
 std::vector<std::string_view> goals_of(const Subject& subject) {

@@ -124,8 +124,11 @@ void Scheduler::add_line(const std::string& line) {
   if (tracing_) fmt::print("{:>11} {}\n", time_text(now_), line);
 }
 
-void Scheduler::stop(const std::string& reason) const {
-  fmt::print("seed {} at {}: {}\n", seed_, time_text(now_), reason);
+void Scheduler::stop(const std::string& reason, const std::string& check) const {
+  if (on_failure)
+    on_failure(fmt::format("at {}: {}", time_text(now_), reason), check);
+  else
+    fmt::print("seed {} at {}: {}\n", seed_, time_text(now_), reason);
   std::fflush(stdout);
   std::_Exit(exit_failed);
 }

@@ -32,7 +32,10 @@ struct Report {
 
 class Scheduler {
  public:
-  Scheduler(std::uint64_t seed, bool tracing) : seed_(seed), tracing_(tracing), random_(seed) {}
+  Scheduler(std::uint64_t seed, bool tracing) : seed_(seed), tracing_(tracing), random_(seed) { latest_ = this; }
+  ~Scheduler() { latest_ = nullptr; }
+  // The trace hash so far of this process's run, also for a signal handler. 0 if there is none.
+  static std::uint64_t latest_hash() { return latest_ ? latest_->report_.hash : 0; }
 
   Time now() const { return now_; }
   std::uint64_t random() { return random_.next(); }
@@ -58,9 +61,11 @@ class Scheduler {
   // Prints the reason and ends the process with `exit_failed`: fibers cannot be unwound through SQLite.
   template <typename... Args>
   [[noreturn]] void fail(fmt::format_string<Args...> format, Args&&... args) const {
-    stop(fmt::format(format, std::forward<Args>(args)...));
+    stop(fmt::format(format, std::forward<Args>(args)...), fmt::to_string(fmt::string_view(format)));
   }
   static constexpr int exit_failed = 3;
+  // If set, `fail` calls it and prints nothing. `check` is the reason without its arguments.
+  static inline void (*on_failure)(const std::string& reason, const std::string& check) = nullptr;
 
   void reach(std::string_view goal) { ++report_.reached[goal]; }  // `goal` must be a literal
   const Report& report() const { return report_; }
@@ -73,8 +78,9 @@ class Scheduler {
   };
   void add_line(const std::string& line);
   void fold(std::uint64_t value) { report_.hash = Random(report_.hash ^ value).next(); }
-  [[noreturn]] void stop(const std::string& reason) const;
+  [[noreturn]] void stop(const std::string& reason, const std::string& check) const;
 
+  static inline const Scheduler* latest_ = nullptr;
   const std::uint64_t seed_;
   const bool tracing_;
   Random random_;

@@ -46,7 +46,7 @@ void Evil::poll() {
     voters += machine->node()->status(machine->local_time()).voter;
   }
   if (voters < enough_voters) return;
-  lies_ = true;
+  lies_ = has_lied_ = true;
   world_.trace("evil", "node " + std::to_string(node_) + " begins to lie");
   for (const auto& [id, member] : world_.nodes.front()->node()->state().members)
     if (member.up && id != this->id()) honest_.emplace(id, member.incarnation);

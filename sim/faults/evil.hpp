@@ -37,6 +37,7 @@ class Evil {
   MachineId node() const { return node_; }
   NodeId id() const;
   bool lies() const { return lies_; }
+  bool has_lied() const { return has_lied_; }
   bool about_log() const { return about_log_; }
   // How many of its messages are true, to one that is not.
   std::uint64_t true_ones() const { return true_ones_; }
@@ -58,7 +59,7 @@ class Evil {
   std::uint64_t true_ones_;
   bool about_log_;
   std::vector<std::unique_ptr<DeviceModel>> former_models_;  // the operators' guests may still use them
-  bool lies_ = false, is_out_ = false, over_ = false;
+  bool lies_ = false, has_lied_ = false, is_out_ = false, over_ = false;
   Time next_order_ = 0;
   std::map<NodeId, Incarnation> honest_;  // members, when the lies began
 };

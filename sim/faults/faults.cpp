@@ -15,6 +15,10 @@ namespace sd::sim {
 
 namespace {
 constexpr std::uint32_t next_fault = UINT32_MAX;  // as an event's slot
+constexpr std::uint32_t next_retry = UINT32_MAX - 1;
+// These may begin and then come to nothing, so each notes its effect itself.
+constexpr FaultSet may_fizzle =
+    bit(FaultClass::disk_loss) | bit(FaultClass::journal_rot) | bit(FaultClass::old_image) | bit(FaultClass::replace);
 // Of an old image: the node is off, and the image saved; it runs; it is off, on its old disk; it tries with that.
 enum ImageStage : std::uint32_t { image_saved, image_kept, image_restored, image_in_use };
 constexpr FaultSet network_cuts = bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
@@ -63,16 +67,18 @@ Time Faults::any_length() {
 }
 
 void Faults::begin(Time until) {
-  until_ = until;
+  random_until_ = until_ = until;
   if (drive_admin_) drive_admin_->join();
   if (!classes_.empty()) schedule_next();
+  if (world_.config.forced_faults != 0)
+    world_.events.push({world_.now + (until - world_.now) / 3, next_retry, 0, 0, EventKind::fault, 0});
 }
 
 void Faults::schedule_next() {
   // Troubles come in clusters: the second one before the first is dealt with.
   const bool soon = choose(3) == 0;
   const Time at = world_.now + 1 + choose(soon ? world_.config.fault_gap / 5 : 2 * world_.config.fault_gap);
-  if (at < until_) world_.events.push({at, next_fault, 0, 0, EventKind::fault, 0});
+  if (at < random_until_) world_.events.push({at, next_fault, 0, 0, EventKind::fault, 0});
 }
 
 bool Faults::any_active(FaultSet classes) const {
@@ -94,18 +100,30 @@ void Faults::keep(FaultClass kind, std::uint32_t targets, std::uint32_t other, T
 void Faults::on_event(const Event& event) {
   if (event.a == next_fault) {
     if (world_.healed()) return;
-    strike();
+    strike(classes_[choose(classes_.size())]);
     schedule_next();
     return;
   }
+  if (event.a == next_retry) return retry_forced();
   Active& fault = active_[event.a];
   if (fault.used) undo(fault);
 }
 
-void Faults::strike() {
-  const FaultClass kind = classes_[choose(classes_.size())];
+void Faults::retry_forced() {
+  const auto is_overdue = [&](FaultClass kind) { return (world_.config.forced_faults & ~struck_ & bit(kind)) != 0; };
+  // Scripted runs have no phases, and end their faults on time.
+  const Time overtime = world_.in_chaos() ? seconds(30) : 0;
+  if (world_.now >= random_until_ + overtime || std::ranges::none_of(classes_, is_overdue)) return;
+  if (world_.in_chaos()) until_ = std::max(until_, world_.now + seconds(5));
+  for (const FaultClass kind : classes_)
+    if (is_overdue(kind)) strike(kind);
+  world_.events.push({world_.now + milliseconds(50), next_retry, 0, 0, EventKind::fault, 0});
+}
+
+void Faults::strike(FaultClass kind) {
   if (!apply(kind)) return;
   ++count_;
+  struck_ |= bit(kind) & ~may_fizzle;
   world_.circumstances.struck |= bit(kind);
   // `evil` never strikes; without it the others have the numbers by which seeds are known.
   world_.hash.fold(0xfa17ull << 8 | (static_cast<std::uint64_t>(kind) - (kind > FaultClass::evil ? 1 : 0)));
@@ -429,6 +447,7 @@ void Faults::go_on_replacing(Active& fault) {
     world_.trace("faults", "node " + std::to_string(machine.id()) + " is taken away");
     machine.die(true);
     machine.wipe();
+    struck_ |= bit(FaultClass::replace);
     keep(FaultClass::replace, fault.targets, 1, milliseconds(100) + any_length());
     // Without it every object is as redundant as before: the others may fail as ever.
     if (world_.config.copies > 1 && choose(2) == 0) lose_nodes(FaultClass::power);
@@ -570,6 +589,7 @@ void Faults::lose_disk() {
   const auto disk = static_cast<std::uint8_t>(1 + choose(world_.config.disks - 1));
   world_.trace("faults", "disk " + std::to_string(disk) + " of node " + std::to_string(node) + " fails");
   wiped_ = true;
+  if (std::ranges::count(world_.nodes[node]->disks_in_use(), disk) > 0) struck_ |= bit(FaultClass::disk_loss);
   world_.nodes[node]->lose_disk(disk);
   world_.member_died();  // beyond the plan, unflushed writes may have depended on this drive
   keep(FaultClass::disk_loss, 1u << node, 0, seconds(2) + any_length());
@@ -634,6 +654,7 @@ void Faults::go_on_with_image(Active& fault) {
         if (i != machine.id() && i != one) witness = i;
       machine.die(true);
       machine.disk.restore(*image_);
+      struck_ |= bit(FaultClass::old_image);
       keep(FaultClass::old_image, targets, image_restored, milliseconds(60) + choose(seconds(1)));
       // A lost leader is removed sooner than other silent nodes. With two copies, the epoch in between has only the
       // replica that is about to be wiped, which exceeds the redundancy.

@@ -6,6 +6,9 @@
 // counts as the loss of that drive. Everything else (cuts, pauses, slowness) may come at any time and in any
 // combination. At most one node of a run has a bad disk. A zone or a rack is lost only if every pool survives that.
 //
+// A fault that a word has named, and that has not struck in the first third of the run, is tried again and again.
+// That may go on for 30 s after the random faults, when the cluster has recovered enough to survive it.
+//
 // Aimed faults are several faults in the one order that a random plan hardly finds.
 #pragma once
 #include <cstdint>
@@ -29,6 +32,7 @@ class Faults {
   explicit Faults(World& world);
   ~Faults();
   void begin(Time until);
+  Time end() const { return until_; }  // that time, or later if forced faults have yet to strike
   void on_event(const Event& event);
   bool on_timer(MachineId machine);  // false: that machine is not its own
   void heal_all();                   // ends every fault, starts every node
@@ -37,6 +41,7 @@ class Faults {
   // With break_plan: a loss was allowed that the cluster need not survive.
   bool exceeded_plan() const { return exceeded_plan_; }
   std::uint64_t count() const { return count_; }
+  FaultSet struck() const { return struck_; }  // the classes that have had their effect
 
  private:
   struct Active {
@@ -46,7 +51,8 @@ class Faults {
     bool used = false;
   };
   void schedule_next();
-  void strike();
+  void strike(FaultClass kind);
+  void retry_forced();
   bool apply(FaultClass kind);
   void undo(Active& fault);
   bool any_active(FaultSet classes) const;
@@ -100,10 +106,11 @@ class Faults {
   std::unique_ptr<Admin> drive_admin_;  // plugs and drains drives
   std::vector<Active> active_;
   std::vector<FaultClass> classes_;
-  Time until_ = 0;
+  Time random_until_ = 0, until_ = 0;
   Time hung_since_ = 0;
   std::uint32_t bad_disk_ = 0;
   std::uint64_t count_ = 0;
+  FaultSet struck_ = 0;
   bool rotted_ = false;
   std::uint64_t left_behind_at_ = 0;  // log index
   bool wiped_ = false;

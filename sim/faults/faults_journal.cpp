@@ -51,6 +51,7 @@ void Faults::damage_journal() {
     case 1: machine.disk.overwrite(stored.file, offset, std::vector<std::byte>(limits::block_size)); break;
     default: machine.disk.spoil_page_at(stored.file, offset);
   }
+  struck_ |= bit(FaultClass::journal_rot);
   keep(FaultClass::journal_rot, 1u << victim, 0, seconds(1));
 }
 

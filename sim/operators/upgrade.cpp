@@ -25,11 +25,19 @@ Levels Upgrade::program_for(const NodeMachine& machine) {
     can.newest = next ? next_level : world_.config.old_release();
   else if (next && (machine.id() != last_ || world_.healed()))
     can.newest = next_level;
+  begun_ = begun_ || can.newest == next_level;
   return can;
+}
+
+bool Upgrade::is_awaited() const {
+  const Config& config = world_.config;
+  return config.forced_upgrade && config.upgrade == Config::Upgrade::ahead && may_restart(config) && !raised_;
 }
 
 void Upgrade::poll() {
   if (world_.config.upgrade != Config::Upgrade::ahead) return;
+  if (began_ == 0) began_ = world_.now;
+  if (is_awaited() && world_.now >= began_ + world_.config.chaos / 2) last_ = world_.nodes.size();
   if (may_restart(world_.config)) restart_next();
   raise();
 }

@@ -21,7 +21,10 @@ class Upgrade {
   Levels program_for(const NodeMachine& machine);
   // One node may be stopped while others fail as they do in this run.
   static bool may_restart(const Config& config);
-  void poll();  // every 20 ms or so, once the cluster is ready
+  void poll();                               // every 20 ms or so, once the cluster is ready
+  bool has_begun() const { return begun_; }  // a node has started as the next release
+  bool is_complete() const { return raised_; }
+  bool is_awaited() const;  // a forced upgrade can still be completed
 
  private:
   void restart_next();
@@ -30,8 +33,8 @@ class Upgrade {
   World& world_;
   std::size_t last_;        // the machine that is upgraded only when nothing goes wrong any more; beyond all: none is
   std::size_t restarting_;  // likewise
-  Time next_restart_ = 0, patience_ends_ = 0, next_order_ = 0;
-  bool raised_ = false;
+  Time began_ = 0, next_restart_ = 0, patience_ends_ = 0, next_order_ = 0;
+  bool begun_ = false, raised_ = false;
 };
 
 }  // namespace sd::sim

@@ -14,7 +14,8 @@ namespace sd::sim::protection {
 
 class Context {
  public:
-  Context(std::uint64_t seed, TraceSink* trace_sink) : decisions(seed), plan(draw_plan(decisions)), sink(trace_sink) {}
+  Context(std::uint64_t seed, const Names& words, TraceSink* trace_sink)
+      : decisions(seed), plan(draw_plan(decisions, words)), sink(trace_sink) {}
 
   std::uint64_t below(std::uint64_t bound) { return decisions.choose(Site::operate, bound); }
   bool one_in(std::uint64_t odds) { return below(odds) == 0; }

@@ -46,7 +46,12 @@ struct Plan {
   std::uint32_t cells_within(std::uint64_t size) const;
 };
 
-Plan draw_plan(Decisions& decisions);
+// Why these words are no plan; empty if they are one. A word is SWITCH=0 or 1 (see `to_text`), chaos_ms=N, or
+// faults=NAMES, which are then the faults of both clusters.
+std::string check_words(const Names& words);
+// `words` must have passed that check.
+Plan draw_plan(Decisions& decisions, const Names& words);
+std::vector<std::pair<std::string, bool>> switches_of(const Plan& plan);
 std::string to_text(const Plan& plan);
 
 }  // namespace sd::sim::protection

@@ -46,8 +46,8 @@ struct Datacenter {
 
 class TwoClusters {
  public:
-  TwoClusters(std::uint64_t seed, const MakeArchive& make_archive, TraceSink* sink)
-      : context_(seed, sink), a_(context_, history_, 0, make_archive), b_(context_, history_, 1, make_archive) {}
+  TwoClusters(std::uint64_t seed, const Names& words, const MakeArchive& make_archive, TraceSink* sink)
+      : context_(seed, words, sink), a_(context_, history_, 0, make_archive), b_(context_, history_, 1, make_archive) {}
 
   Report run(bool remember_hashes) {
     for (Cluster* site : sites_)
@@ -167,6 +167,7 @@ class TwoClusters {
       sum.hash = 3 * sum.hash + part.hash;
       sum.steps += part.steps;
       sum.faults += part.faults;
+      sum.struck |= part.struck;
       sum.restarts += part.restarts;
       sum.hashes.insert(sum.hashes.end(), part.hashes.begin(), part.hashes.end());
     }
@@ -191,13 +192,18 @@ class TwoClusters {
 
 }  // namespace
 
-Report run_seed(std::uint64_t seed, const MakeArchive& make_archive, TraceSink* sink, bool remember_hashes) {
+Report run_seed(std::uint64_t seed, const Names& words, const MakeArchive& make_archive, TraceSink* sink,
+                bool remember_hashes) {
+  Report refusal;
+  refusal.outcome = Outcome::usage;
+  refusal.what = check_words(words);
+  if (!refusal.what.empty()) return refusal;
 #ifdef SD_SIM_BUGS
   probes_reached = 0;
 #endif
-  return TwoClusters(seed, make_archive, sink).run(remember_hashes);
+  return TwoClusters(seed, words, make_archive, sink).run(remember_hashes);
 }
 
-std::string plan_text(std::uint64_t seed) { return to_text(Context(seed, nullptr).plan); }
+Plan plan_of(std::uint64_t seed, const Names& words) { return Context(seed, words, nullptr).plan; }
 
 }  // namespace sd::sim::protection

@@ -3,11 +3,14 @@
 #include <string>
 
 #include "sim/protection/backup_archive.hpp"
+#include "sim/protection/plan.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim::protection {
 
-Report run_seed(std::uint64_t seed, const MakeArchive& make_archive, TraceSink* sink, bool remember_hashes);
-std::string plan_text(std::uint64_t seed);
+// For `words`, see plan.hpp.
+Report run_seed(std::uint64_t seed, const Names& words, const MakeArchive& make_archive, TraceSink* sink,
+                bool remember_hashes);
+Plan plan_of(std::uint64_t seed, const Names& words);
 
 }  // namespace sd::sim::protection

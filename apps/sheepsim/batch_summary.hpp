@@ -1,0 +1,25 @@
+// What the seeds of a batch have really tested.
+#pragma once
+#include "apps/sim_runs/fault_tally.hpp"
+#include "child.hpp"
+
+namespace sd::sim {
+
+class BatchSummary {
+ public:
+  explicit BatchSummary(bool protection) : protection_(protection) {}
+
+  void add(const Report& report);
+  std::uint64_t counted() const { return faults_.seeds(); }  // without the skipped seeds
+  // Not ok if no seed ran, or if a fault or an upgrade that the words force never happened in a large batch.
+  Outcome print(const std::vector<std::string>& words) const;
+
+ private:
+  runs::Words forced_by(const std::vector<std::string>& words) const;
+
+  bool protection_;
+  std::uint64_t skipped_ = 0;
+  runs::FaultTally faults_;
+};
+
+}  // namespace sd::sim
