@@ -1,6 +1,7 @@
 // Named holders and reserved locks, as the cluster's state knows them.
 #include <gtest/gtest.h>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/cluster/some_members.hpp"
 
 namespace sd::cluster {
@@ -174,6 +175,15 @@ TEST_F(Registered, DelayedRegistrationDoesNotUndoALaterRemoval) {
       EXPECT_EQ(run(delayed), Status::stale);
       EXPECT_EQ(holders().current, shared ? "m~b" : "");
     }
+}
+
+TEST_F(Registered, RemovalCancelsARegistrationInFlight) {
+  expect_only_bug_breaks(SimBug::register_after_unregister, [&] {
+    const RegisterHolder delayed{a().disk(), {"m~a"}, state.applied};
+    EXPECT_EQ(run(UnregisterHolder{a().disk(), "m~a", state.applied}), Status::ok);
+    run(delayed);
+    return holders().registered.empty();
+  });
 }
 
 TEST_F(Registered, RemovalLeavesOtherKindsOfLockAlone) {

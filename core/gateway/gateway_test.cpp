@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 
 namespace sd {
 namespace gateway_test {
@@ -199,6 +199,13 @@ TEST_F(GatewayTest, ARequestForTheFormerNodeAtThisAddressDoesNotHideOlderOnes) {
   EXPECT_EQ(gateway_.under_way(), 0u);
   forward(3, 20);
   EXPECT_EQ(gateway_.under_way(), 1u);
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::watermark_of_former_node;
+  forward(19, 10);
+  forward(13, 20);
+  planted_bug = SimBug::count;
+  EXPECT_EQ(gateway_.under_way(), 1u) << "the bug hides the second request";
+#endif
 }
 
 TEST_F(GatewayTest, ANodeThatHasNotReadItsLogDoesNotDenyADisk) {
@@ -254,6 +261,23 @@ TEST_F(GatewayTest, AnOwnerTakesChangesFromTheHolderOfTheDiskAlone) {
   lock = {0, 0, 0, 40};
   EXPECT_EQ(answer(sent_under(6, 20, true)), Status::locked) << "it has lost the disk";
   EXPECT_EQ(answer(sent_under(7, 0, false)), Status::stale) << "older than a lock that was: whose is it?";
+  std::uint64_t id = 7;
+  expect_only_bug_breaks(SimBug::take_fenced_writes, [&] { return answer(sent_under(++id, 20, true)).has_value(); });
+}
+
+// The holder was unregistered at log index 30, while another one keeps the lock. Its node is still at 20.
+TEST_F(GatewayTest, AnUnregisteredHolderCannotReadThroughANodeThatLags) {
+  owned_by(self, 10);
+  state_.vdis[vid].lock = {.attachment = 3, .index = 30, .first_index = 20};
+  state_.holders[5].registered = {{"manager~other", "group", 20, 20}};
+  std::uint64_t id = 0;
+  expect_only_bug_breaks(SimBug::unregistered_holder_reads, [&] {
+    peer::GatewayRequest read = sent_under(++id, 20, true);
+    read.op = peer::GatewayRequest::Op::read;
+    gateway_.on_request(now_, other, std::move(read), fx_);
+    const auto replies = std::exchange(fx_.messages, {});
+    return replies.size() == 1 && std::get<peer::GatewayReply>(replies[0].second).status == Status::stale;
+  });
 }
 
 TEST_F(GatewayTest, AnOwnerWaitsBrieflyForALockThatItHasNotSeen) {

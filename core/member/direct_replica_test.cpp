@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/store/testing/store_bench.hpp"
 
 namespace sd {
@@ -74,6 +74,15 @@ TEST_F(Direct, PassesAFencedWriteAndKeepsLaterOnesBehindIt) {
   rules.fences.clear();
   EXPECT_TRUE(serves_overwrite(first_round + 1));
   EXPECT_FALSE(serves_overwrite(first_round)) << "a fence is sent only once";
+}
+
+TEST_F(Direct, PassesAWriteToAnObjectThatIsBeingMovedOrCopied) {
+  rules.held = {oid};
+  expect_only_bug_breaks(SimBug::direct_write_during_move, [&] {
+    const bool served = serves_overwrite(first_round);
+    rules.admitted = 1;
+    return !served;
+  });
 }
 
 #ifdef SD_SIM_BUGS

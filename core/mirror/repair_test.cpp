@@ -1,5 +1,5 @@
 // Damaged copies, and changes that are easy to miss.
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/mirror/world_test.hpp"
 
 namespace sd::mirror {
@@ -267,6 +267,28 @@ TEST(MirrorRepair, PlantedBugsAreCaught) {
   planted_bug = SimBug::count;
 }
 #endif
+
+// An erase restarts the conversion, and the batch cannot be recorded before that ends: neither would ever finish.
+TEST(MirrorRepair, ErasesNothingWhileTheTargetConvertsTheVdi) {
+  expect_only_bug_breaks(SimBug::mirror_erases_unrecorded, [] {
+    Paired w;
+    w.b.writes_need_pieces = true;
+    w.b.lose_block("x", 0);
+    w.write(w.a, "x", block);
+    bool converts = false, erased = false;
+    w.network = [&](std::uint32_t number) {
+      if (number == MirrorErase::number && !std::exchange(converts, true)) {
+        const cluster::Vdi* staging = w.b.log.find(w.b.log.mirrors.by_name.at("m").transfer.staging_name(0));
+        EXPECT_EQ(w.b.apply(cluster::AlterVdi{staging->disk(), 1}).status, Status::ok);
+      }
+      return Fate::served;
+    };
+    w.b.on_io = [&](const client::IoRequest& io) { erased = erased || io.kind == client::IoRequest::Kind::zero; };
+    w.sync(w.a);
+    EXPECT_TRUE(converts);
+    return !erased;
+  });
+}
 
 TEST(MirrorRepair, ComparesEverythingOnRequest) {
   Paired w;

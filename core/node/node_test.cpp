@@ -5,7 +5,9 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/peer/message.hpp"
+#include "core/raft/message.hpp"
 #include "core/store/testing/memory_disk.hpp"
 
 namespace sd {
@@ -14,7 +16,10 @@ namespace node_test {
 // A node of its own cluster on an empty disk, that is told to stop when it has seen `operations` of its disk done.
 class Starting {
  public:
-  Starting() : node_(options(), pool_, 1) { node_.start(now_, fx_); }
+  // With `seeds` it waits to join their cluster instead.
+  explicit Starting(std::vector<Endpoint> seeds = {}) : node_(options(std::move(seeds)), pool_, 1) {
+    node_.start(now_, fx_);
+  }
 
   bool run(std::size_t operations) {
     advance(operations);
@@ -66,14 +71,27 @@ class Starting {
     }
     return stream;
   }
+  // The messages arrive in one read.
+  void receive(StreamId stream, const std::vector<peer::Message>& messages) {
+    std::string frames;
+    for (const peer::Message& message : messages) peer::encode(message, frames);
+    const auto buffer = node_.receive_buffer(stream);
+    ASSERT_GE(buffer.size(), frames.size());
+    frames.copy(reinterpret_cast<char*>(buffer.data()), frames.size());
+    node_.on_received(now_, stream, frames.size(), fx_);
+  }
+  NodeStatus status() const { return node_.status(now_); }
+  Time now() const { return now_; }
+  bool must_stop() const { return !node_.fatal().empty(); }
   void disconnect(StreamId stream) { node_.on_closed(now_, stream, fx_); }
   bool has_closed(StreamId stream) const { return std::ranges::count(fx_.close, stream) > 0; }
 
  private:
-  static NodeOptions options() {
+  static NodeOptions options(std::vector<Endpoint> seeds) {
     NodeOptions o;
     o.address = Endpoint::v4(127, 0, 0, 1, 7000);
-    o.local_only = true;
+    o.local_only = seeds.empty();
+    o.seeds = std::move(seeds);
     o.journal_bytes = 1u << 20;
     return o;
   }
@@ -133,6 +151,25 @@ TEST(Node, AcceptsTheOriginalAgainOnceItsCopyHasDisconnected) {
   EXPECT_TRUE(node.has_closed(node.connect(0, 1)));
   node.disconnect(copy);
   EXPECT_FALSE(node.has_closed(node.connect(0, 1)));
+}
+
+TEST(Node, TakesNoLeaseAfterItHasLearnedThatItsDirectoryIsStale) {
+  expect_only_bug_breaks(SimBug::lease_after_stop, [] {
+    Starting node({Endpoint::v4(127, 0, 0, 1, 7002)});
+    node.open();
+    const NodeStatus self = node.status();
+    raft::Message heartbeat;
+    heartbeat.group = 99;
+    heartbeat.term = 1;
+    heartbeat.from = 7;
+    peer::RaftFrame frame{self.id, {}};
+    raft::encode(heartbeat, frame.bytes);
+    node.receive(node.connect(heartbeat.group), {frame});
+    node.receive(node.connect(heartbeat.group), {peer::KnownIncarnation{self.id, self.incarnation + 1},
+                                                 peer::LeaseGrant{self.incarnation, node.now(), 0}});
+    EXPECT_TRUE(node.must_stop());
+    return !node.status().has_lease;
+  });
 }
 
 TEST(Node, OnlyTheLastByteOfAPeersMessageReachesAMachine) {

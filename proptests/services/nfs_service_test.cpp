@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/base/planted_bug_test.hpp"
 #include "proptests/services/attachment.hpp"
 #include "proptests/services/process.hpp"
 #include "runtime/services/nfs/service.hpp"
@@ -133,6 +134,28 @@ TEST_F(NfsService, ARefusedWriteChangesNoSizeAndLeavesNoBytes) {
     EXPECT_EQ(used(), 2 * file_block);
     EXPECT_EQ(write(file, at + 200, 1), Error::ok);
     EXPECT_EQ(read(at, 100).data, zeros);
+  });
+}
+
+// The cluster is full for a moment. The write's own save fails, and the save of a COMMIT may store it just afterwards.
+TEST_F(NfsService, AStableWriteThatAConcurrentCommitHasStoredIsNotRefused) {
+  run([&] {
+    expect_only_bug_breaks(SimBug::nfs_refuses_stored_write, [&] {
+      for (int round = 0; round < 40; ++round) {
+        EXPECT_EQ(truncate(0), Error::ok);
+        file = create(root, std::to_string(xid));
+        Error result = Error::ok;
+        world.full_until = sim.now() + 2 * world.latency();
+        sim.in_parallel(sim.current(), 2, [&](Fiber& fiber, std::size_t i) {
+          if (i == 0) return void(result = write(file, 0, small_file));
+          sim.sleep(fiber, world.latency());
+          call(Procedure::commit, file, std::uint64_t{0}, 0);
+        });
+        settle();
+        if (result != Error::ok && size() != 0) return false;
+      }
+      return true;
+    });
   });
 }
 

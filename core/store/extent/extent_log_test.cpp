@@ -1,6 +1,7 @@
 // The metadata log of an extent store over many checkpoints: sweeps, wrap-around and compaction.
 #include <gtest/gtest.h>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/store/testing/extent_bench.hpp"
 
 namespace sd::extent_log_test {
@@ -47,6 +48,28 @@ TEST(ExtentLog, WritesTheWholeStateIfRestartsKeepInterruptingTheSweep) {
   EXPECT_GT(whole_states, 1u);
   EXPECT_LT(whole_states, 10u);
   EXPECT_EQ(t.verify_after_power_loss(), "");
+}
+
+// The process ends at the failed sync, and the page cache keeps what never became durable.
+TEST(ExtentLog, IsNotReadFromThePageCacheAfterASyncFailedDuringItsCreation) {
+  expect_only_bug_breaks(SimBug::cached_new_extents, [] {
+    ExtentBench t;
+    t.crash(false);
+    t.disk.lose(0);
+    t.disk.durability = {};
+    t.disk.create({t.options().journal_bytes, t.options().extent_bytes});
+    bool written = false;
+    t.disk.inject = [&](const DiskOp& op) {
+      if (op.file != ExtentBench::extents) return Status::ok;
+      written = written || op.kind == DiskOp::Kind::write;
+      return written && op.kind == DiskOp::Kind::sync ? Status::io_error : Status::ok;
+    };
+    t.start();
+    EXPECT_TRUE(t.store->failed());
+    t.disk.inject = {};
+    t.restart(false);
+    return t.store->ready() && t.disk.durability.violation().empty();
+  });
 }
 
 TEST(ExtentLog, TheDeltasOfOneObjectAreBounded) {

@@ -1,0 +1,105 @@
+// Which writes a replica refuses, and what it reports about a copy that may have lost writes.
+#include "core/base/planted_bug_test.hpp"
+#include "core/member/members_test.hpp"
+
+namespace sd::server_test {
+
+using namespace members_test;
+
+constexpr std::uint64_t epoch_index = 5;  // the log index of the members' epoch, and the VDI's generation
+
+ObjectRequest request_for(ObjectRequest::Op op, Version version = {}) {
+  ObjectRequest request;
+  request.op = op;
+  request.version = version;
+  return request;
+}
+
+ObjectReply query(Members& m) { return m.ask(1, request_for(ObjectRequest::Op::query)); }
+
+// A refused write gets no reply.
+bool takes_first_write(Members& m) {
+  ObjectRequest write = request_for(ObjectRequest::Op::write, v1);
+  write.length = block;
+  write.payload.push_back(m.at(1).pattern(block, 1));
+  m.send(1, std::move(write));
+  return query(m).exists;
+}
+
+TEST(ReplicaFences, ADelayedFirstWriteDoesNotUndoARemoval) {
+  expect_only_bug_breaks(SimBug::first_write_after_removal, [] {
+    Members m(1);
+    EXPECT_TRUE(takes_first_write(m));
+    ObjectRequest removal = request_for(ObjectRequest::Op::collect, v1);
+    removal.previous.generation = Version::generation_of(epoch_index, 1);
+    EXPECT_EQ(m.ask(1, removal).status, Status::ok);
+    return !takes_first_write(m);
+  });
+}
+
+TEST(ReplicaFences, AWriteOfASupersededOwnerIsRefused) {
+  expect_only_bug_breaks(SimBug::ignore_generation, [] {
+    Members m(1);
+    m.begin_generation();
+    takes_first_write(m);
+    return !m.at(1).query(oid).info.exists;
+  });
+}
+
+TEST(ReplicaFences, AQueryCannotFenceAFutureGeneration) {
+  expect_only_bug_breaks(SimBug::fence_future_generation, [] {
+    Members m(1);
+    m.ask(1, request_for(ObjectRequest::Op::query, {Version::generation_of(epoch_index + 1, 1), 0}));
+    return takes_first_write(m);
+  });
+}
+
+// Until a first copy ends it has no version, like the leftover of a deleted VDI.
+TEST(ReplicaLeftovers, AQueryDoesNotRemoveACopyThatEndsMeanwhile) {
+  expect_only_bug_breaks(SimBug::forget_finished_copy, [] {
+    Members m(1);
+    StoreBench& b = m.at(1);
+    b.store->begin_sync(b.now, ++b.ticket, oid, b.fx);
+    EXPECT_EQ(b.wait(b.ticket).status, Status::ok);
+    m.send(1, request_for(ObjectRequest::Op::query));
+    b.store->end_sync(b.now, ++b.ticket, oid, v1, {}, b.fx);
+    EXPECT_EQ(b.wait(b.ticket).status, Status::ok);
+    query(m);
+    return query(m).version == v1;
+  });
+}
+
+// The replica has a copy, and has lost flushed writes of the present epoch.
+ObjectReply query_after_lost_writes(Level level, bool is_incomplete = false) {
+  Members m(1);
+  m.set_level(level);
+  m.place();
+  EXPECT_TRUE(takes_first_write(m));
+  if (is_incomplete) {
+    ObjectRequest exclusion = request_for(ObjectRequest::Op::exclude, v2);
+    exclusion.previous = v1;
+    EXPECT_EQ(m.ask(1, exclusion).status, Status::ok);
+  }
+  m.disks(1).set_lost_writes(1);
+  return query(m);
+}
+
+TEST(ReplicaWithLostWrites, LooksIncompleteToAnOwnerOfAnOldRelease) {
+  expect_only_bug_breaks(SimBug::blind_copy_looks_whole,
+                         [] { return query_after_lost_writes(lost_disk_level - 1).incomplete; });
+  EXPECT_FALSE(query_after_lost_writes(lost_disk_level).incomplete);
+}
+
+TEST(ReplicaWithLostWrites, NamesTheEpochsInAFieldThatOldLevelsHave) {
+  expect_only_bug_breaks(SimBug::old_level_hides_loss,
+                         [] { return query_after_lost_writes(lost_disk_level - 1).chunks == epoch_index; });
+}
+
+TEST(ReplicaWithLostWrites, StillCoversLaterEpochsBelowTheLevelOfCauses) {
+  expect_only_bug_breaks(SimBug::damage_blinds_always, [] {
+    const ObjectReply reply = query_after_lost_writes(causes_level - 1, true);
+    return reply.blind_through == (epoch_index | ObjectReply::blind_by_damage);
+  });
+}
+
+}  // namespace sd::server_test

@@ -1,0 +1,44 @@
+// An owner's index entries that are wrong, or whose write fails.
+#include "core/base/planted_bug_test.hpp"
+#include "core/volume/sparse_disk_test.hpp"
+
+namespace sd::index_test {
+
+using sparse_disk_test::SparseDisk;
+
+TEST(IndexEntries, OneThatNamesAnotherVdiIsDamage) {
+  expect_only_bug_breaks(SimBug::accept_foreign_entry, [] {
+    SparseDisk disk;
+    disk.set_entry(0, {disk.vid() + 1});
+    return disk.ask(IoRequest::Kind::map, 0, 1) == Status::damaged;
+  });
+}
+
+// A write needs a piece that its object lacks, and the replicas have no space for the new entry. Returns whether the
+// VDI reports pending cleanup: without that, its node would say that no stored object lacks an entry.
+bool has_cleanup_after_a_failed_entry(Time wait) {
+  SparseDisk disk;
+  disk.set_entry(0, {.owner = disk.vid(), .missing = 1});
+  bool is_full = true, is_retried = false;
+  disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+    if (request.op != peer::ObjectRequest::Op::write || request.oid.is_data()) return true;
+    reply.status = Status::no_space;
+    is_retried = !is_full;
+    return is_full;
+  };
+  EXPECT_EQ(disk.ask(IoRequest::Kind::write, 0, limits::block_size), Status::no_space);
+  is_full = false;
+  disk.run(wait);
+  EXPECT_EQ(is_retried, wait > 0);
+  return disk.volume().has_trimmed();
+}
+
+TEST(IndexEntries, OneThatWaitsForItsRetryIsPendingCleanup) {
+  expect_only_bug_breaks(SimBug::failed_entry_is_done, [] { return has_cleanup_after_a_failed_entry(0); });
+}
+
+TEST(IndexEntries, OneWhoseRetryIsInFlightIsPendingCleanup) {
+  expect_only_bug_breaks(SimBug::retried_entry_is_done, [] { return has_cleanup_after_a_failed_entry(seconds(3)); });
+}
+
+}  // namespace sd::index_test
