@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/datagram/world_test.hpp"
 
 namespace sd::datagram {
@@ -90,20 +90,18 @@ TEST(Datagram, SessionsThatFollowEachOtherDoNotMix) {
 
 #ifdef SD_SIM_BUGS
 TEST(Datagram, PlantedBugsAreFound) {
-  for (const SimBug bug : {SimBug::ack_unkept, SimBug::ignore_window, SimBug::old_session_begins, SimBug::mix_sessions,
-                           SimBug::deliver_again}) {
-    planted_bug = bug;
-    std::uint64_t seed = 0;
-    for (std::string found; found.empty();) {
-      if (++seed > 50) break;
+  const RecordedBug bugs[] = {{SimBug::ack_unkept, 1},
+                              {SimBug::ignore_window, 10},
+                              {SimBug::old_session_begins, 4},
+                              {SimBug::mix_sessions, 1},
+                              {SimBug::deliver_again, 1}};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 50, [](std::uint64_t seed) {
       World streams(seed), sessions(seed);
       carry_streams(streams);
       end_and_begin(sessions);
-      found = std::exchange(streams.wrong, {}) + std::exchange(sessions.wrong, {});
-    }
-    planted_bug = SimBug::count;
-    EXPECT_LE(seed, 50u) << bug_name(bug) << " was not found";
-  }
+      return !(std::exchange(streams.wrong, {}) + std::exchange(sessions.wrong, {})).empty();
+    });
 }
 #endif
 

@@ -20,7 +20,7 @@
 #include <optional>
 
 #include "core/base/crc32c.hpp"
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/store_invariants.hpp"
 #include "core/store/testing/both_stores.hpp"
@@ -933,55 +933,46 @@ TEST(StoreCrash, ANearlyFullExtentStoreKeepsItsPromises) {
 
 #ifdef SD_SIM_BUGS
 TEST(StoreCrash, PlantedBugsAreFound) {
-  for (const auto bug :
-       {SimBug::skip_flush, SimBug::accept_version_gap, SimBug::journal_skip_replay, SimBug::apply_before_sync,
-        SimBug::trim_keeps_data, SimBug::tell_unwritten, SimBug::place_unsynced, SimBug::place_under_replay,
-        SimBug::settle_too_much, SimBug::dropped_comes_back, SimBug::add_again, SimBug::pending_shown,
-        SimBug::tail_over_pending, SimBug::placed_unsynced, SimBug::place_unannounced, SimBug::believe_placed}) {
-    bool found = false;
-    for (std::uint64_t seed = 1; seed <= 400 && !found; ++seed) {
-      planted_bug = bug;
-      found = CrashRun(seed, options_for(seed)).run(5, 500).has_value();
-      planted_bug = SimBug::count;
-    }
-    EXPECT_TRUE(found) << bug_name(bug);
-  }
+  const RecordedBug bugs[] = {
+      {SimBug::skip_flush, 1},         {SimBug::accept_version_gap, 1}, {SimBug::journal_skip_replay, 1},
+      {SimBug::apply_before_sync, 1},  {SimBug::trim_keeps_data, 1},    {SimBug::tell_unwritten, 1},
+      {SimBug::place_unsynced, 2},     {SimBug::place_under_replay, 4}, {SimBug::settle_too_much, 1},
+      {SimBug::dropped_comes_back, 5}, {SimBug::add_again, 4},          {SimBug::pending_shown, 5},
+      {SimBug::tail_over_pending, 1},  {SimBug::placed_unsynced, 1},    {SimBug::place_unannounced, 7},
+      {SimBug::believe_placed, 3}};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 400,
+                          [](std::uint64_t seed) { return CrashRun(seed, options_for(seed)).run(5, 500).has_value(); });
 }
 
-// With `checker` off, only wrong replies and leaked space count.
+// Without the durability checker only wrong replies and leaked space count. With it, the same seeds fail no later.
 TEST(StoreCrash, PlantedBugsOfTheExtentStoreAreFound) {
-  for (const auto bug : {SimBug::extent_early_reuse, SimBug::extent_early_commit, SimBug::extent_leak,
-                         SimBug::extent_lost_delta, SimBug::extent_unsynced_log, SimBug::extent_unreserved,
-                         SimBug::extent_stale_cache, SimBug::placed_unsynced, SimBug::believe_placed})
-    for (const bool checker : {false, true}) {
-      std::optional<std::string> error;
-      planted_bug = bug;
-      std::uint64_t seed = 0;
-      while (!error && ++seed <= 400) {
-        CrashRun run(seed, options_for(seed, StoreKind::extent));
-        run.disk().allow_overlap = true;
-        if (!checker) run.disk().durability.disable();
-        error = run.run(5, 500);
-      }
-      planted_bug = SimBug::count;
-      EXPECT_TRUE(error) << bug_name(bug) << (checker ? "" : ", by the model alone");
-    }
+  const RecordedBug bugs[] = {
+      {SimBug::extent_early_reuse, 7},  {SimBug::extent_early_commit, 2}, {SimBug::extent_leak, 1},
+      {SimBug::extent_lost_delta, 1},   {SimBug::extent_unsynced_log, 1}, {SimBug::extent_unreserved, 22},
+      {SimBug::extent_stale_cache, 23}, {SimBug::placed_unsynced, 1},     {SimBug::believe_placed, 3}};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 400, [](std::uint64_t seed) {
+      CrashRun run(seed, options_for(seed, StoreKind::extent));
+      run.disk().allow_overlap = true;
+      run.disk().durability.disable();
+      return run.run(5, 500).has_value();
+    });
 }
 
 // These need no well-timed loss of power: the checker names them.
 TEST(StoreCrash, MissingSyncsAreFoundWhenThePromiseIsMade) {
-  for (const auto bug : {SimBug::skip_flush, SimBug::place_unsynced, SimBug::placed_unsynced, SimBug::place_unannounced,
-                         SimBug::cached_journal, SimBug::cached_slot, SimBug::cached_placed, SimBug::ignore_failed_sync,
-                         SimBug::slot_before_data, SimBug::slot_before_entry, SimBug::tail_before_slots,
-                         SimBug::tail_before_super, SimBug::tail_before_carry}) {
-    std::optional<std::string> error;
-    std::uint64_t seed = 0;
-    planted_bug = bug;
-    while (!error && (seed += 3) <= 300) error = CrashRun(seed, options_for(seed)).run(5, 500);
-    planted_bug = SimBug::count;
-    EXPECT_TRUE(error && error->starts_with("durability: "))
-        << bug_name(bug) << ", seed " << seed << ": " << error.value_or("not found");
-  }
+  const RecordedBug bugs[] = {
+      {SimBug::skip_flush, 1},        {SimBug::place_unsynced, 2},     {SimBug::placed_unsynced, 1},
+      {SimBug::place_unannounced, 3}, {SimBug::cached_journal, 1},     {SimBug::cached_slot, 1},
+      {SimBug::cached_placed, 3},     {SimBug::ignore_failed_sync, 3}, {SimBug::slot_before_data, 1},
+      {SimBug::slot_before_entry, 1}, {SimBug::tail_before_slots, 1},  {SimBug::tail_before_super, 1},
+      {SimBug::tail_before_carry, 3}};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 100, [](std::uint64_t third) {
+      const std::uint64_t seed = 3 * third;  // these have failing syncs
+      return CrashRun(seed, options_for(seed)).run(5, 500).value_or("").starts_with("durability: ");
+    });
 }
 #endif
 

@@ -13,8 +13,8 @@
 #include <set>
 
 #include "core/base/limits.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/base/random.hpp"
-#include "core/base/sim_bug_list.hpp"
 #include "core/cluster/some_members.hpp"
 
 namespace sd {
@@ -514,15 +514,13 @@ TEST(Conversion, KeepsWhatTheClientWasToldWhenItIsCancelled) {
 // Whether a bug is found does not depend on sanitizers, and looking for it takes them minutes.
 #if defined(SD_SIM_BUGS) && defined(NDEBUG)
 TEST(Conversion, PlantedBugsAreFound) {
-  for (const SimBug bug : {SimBug::write_while_moving, SimBug::move_before_flush, SimBug::move_over_garbage,
-                           SimBug::move_in_any_generation, SimBug::forget_before_move}) {
-    std::uint64_t seed = 1;
-    planted_bug = bug;
-    while (seed < 1000 && ConversionRun(seed).run().empty()) ++seed;
-    planted_bug = SimBug::count;
-    EXPECT_LT(seed, 1000u) << bug_name(bug);
-    std::printf("%s falls at seed %llu\n", std::string(bug_name(bug)).c_str(), static_cast<unsigned long long>(seed));
-  }
+  const RecordedBug bugs[] = {{SimBug::write_while_moving, 4},
+                              {SimBug::move_before_flush, 90},
+                              {SimBug::move_over_garbage, 1},
+                              {SimBug::move_in_any_generation, 2},
+                              {SimBug::forget_before_move, 11}};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return !ConversionRun(seed).run().empty(); });
 }
 #endif
 

@@ -11,8 +11,8 @@
 #include <map>
 #include <vector>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/base/random.hpp"
-#include "core/base/sim_bug_list.hpp"
 
 namespace sd::sim {
 namespace data_background_test {
@@ -86,22 +86,16 @@ TEST(AimedFaults, Collection) { strike_every_stage(Work::collection); }
 
 #if defined(SD_SIM_BUGS) && defined(NDEBUG)
 TEST(AimedFaults, FindPlantedBugsWithinOneRound) {
-  for (const auto& [bug, work] : {std::pair(SimBug::copy_unflushed, Work::copy_up),
-                                  {SimBug::copy_partly, Work::copy_up},
-                                  {SimBug::copy_over_own, Work::copy_up},
-                                  {SimBug::release_shared, Work::reclaim},
-                                  {SimBug::punch_seen, Work::reclaim},
-                                  {SimBug::punch_unflushed, Work::reclaim},
-                                  {SimBug::move_before_flush, Work::conversion},
-                                  {SimBug::write_while_moving, Work::conversion},
-                                  {SimBug::flush_one_member, Work::cut},
-                                  {SimBug::collect_early, Work::collection}}) {
-    std::uint64_t seed = 0;
-    planted_bug = bug;
-    while (seed < seeds_per_round(work) && run_background_work(options_of(work, seed)).error.empty()) ++seed;
-    planted_bug = SimBug::count;
-    EXPECT_LT(seed, seeds_per_round(work)) << bug_name(bug);
-  }
+  const std::pair<RecordedBug, Work> bugs[] = {
+      {{SimBug::copy_unflushed, 1}, Work::copy_up},       {{SimBug::copy_partly, 1}, Work::copy_up},
+      {{SimBug::copy_over_own, 5}, Work::copy_up},        {{SimBug::release_shared, 1}, Work::reclaim},
+      {{SimBug::punch_seen, 1}, Work::reclaim},           {{SimBug::punch_unflushed, 2}, Work::reclaim},
+      {{SimBug::move_before_flush, 1}, Work::conversion}, {{SimBug::write_while_moving, 1}, Work::conversion},
+      {{SimBug::flush_one_member, 1}, Work::cut},         {{SimBug::collect_early, 1}, Work::collection}};
+  for (const auto& [bug, work] : bugs)
+    expect_a_seed_catches(bug, seeds_per_round(work), [of = work](std::uint64_t seed) {
+      return !run_background_work(options_of(of, seed)).error.empty();
+    });
 }
 #endif
 

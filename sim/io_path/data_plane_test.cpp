@@ -8,7 +8,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 
 namespace sd::sim {
 namespace data_plane_test {
@@ -91,19 +91,8 @@ TEST(DataPlaneChaos, OneRunInWords) {
 
 // Whether a bug is found does not depend on sanitizers, and looking for it takes them minutes.
 #if defined(SD_SIM_BUGS) && defined(NDEBUG)
-// Each must fall within a few hundred seeds. Others fall later: SD_DATA_PLANE_BUG=name looks for one.
-constexpr SimBug common_bugs[] = {
-    SimBug::ack_before_all_members, SimBug::skip_flush,          SimBug::skip_checksum,     SimBug::skip_peering,
-    SimBug::accept_version_gap,     SimBug::journal_skip_replay, SimBug::apply_before_sync, SimBug::trim_keeps_data,
-    SimBug::lose_index_entry,       SimBug::flush_one_member,    SimBug::delta_keeps_all,   SimBug::keep_abandoned};
-
-// Of erasure-coded disks.
-constexpr SimBug coded_bugs[] = {SimBug::forward_with_fewer, SimBug::settle_before_flush, SimBug::stale_parity,
-                                 SimBug::one_strip_for_two};
-
-std::uint64_t first_seed_that_notices(SimBug bug, std::uint64_t seeds, bool coded = false,
-                                      std::uint64_t from = first()) {
-  for (std::uint64_t seed = from; seed < from + seeds; ++seed) {
+std::uint64_t first_seed_that_notices(SimBug bug, std::uint64_t seeds, bool coded) {
+  for (std::uint64_t seed = first(); seed < first() + seeds; ++seed) {
     planted_bug = bug;
     const std::string error = run_seed(seed, coded).error;
     planted_bug = SimBug::count;
@@ -113,11 +102,22 @@ std::uint64_t first_seed_that_notices(SimBug bug, std::uint64_t seeds, bool code
 }
 
 TEST(DataPlaneChaos, PlantedBugsAreFound) {
-  for (const SimBug bug : common_bugs) EXPECT_NE(first_seed_that_notices(bug, 1000), 0u) << bug_name(bug);
-  for (const SimBug bug : coded_bugs) EXPECT_NE(first_seed_that_notices(bug, 1000, true), 0u) << bug_name(bug);
-  // One seed in thousands notices these, so the search begins at one that did.
-  EXPECT_NE(first_seed_that_notices(SimBug::read_past_write, 10'000, false, 1202), 0u);
-  EXPECT_NE(first_seed_that_notices(SimBug::mixed_rows, 10'000, true, 2769), 0u);
+  const RecordedBug of_copies[] = {
+      {SimBug::ack_before_all_members, 2}, {SimBug::skip_flush, 1},         {SimBug::skip_checksum, 16},
+      {SimBug::skip_peering, 1},           {SimBug::accept_version_gap, 5}, {SimBug::journal_skip_replay, 1},
+      {SimBug::apply_before_sync, 1},      {SimBug::trim_keeps_data, 2},    {SimBug::lose_index_entry, 1},
+      {SimBug::flush_one_member, 5},       {SimBug::delta_keeps_all, 1},    {SimBug::keep_abandoned, 534}};
+  const RecordedBug of_strips[] = {{SimBug::forward_with_fewer, 11},
+                                   {SimBug::settle_before_flush, 5},
+                                   {SimBug::stale_parity, 142},
+                                   {SimBug::one_strip_for_two, 158}};
+  const auto copies_fail = [](std::uint64_t seed) { return !run_seed(seed, false).error.empty(); };
+  const auto strips_fail = [](std::uint64_t seed) { return !run_seed(seed, true).error.empty(); };
+  for (const RecordedBug& bug : of_copies) expect_a_seed_catches(bug, 1000, copies_fail);
+  for (const RecordedBug& bug : of_strips) expect_a_seed_catches(bug, 1000, strips_fail);
+  // One seed in thousands notices these.
+  expect_a_seed_catches({SimBug::read_past_write, 1202}, 10'000, copies_fail);
+  expect_a_seed_catches({SimBug::mixed_rows, 312}, 10'000, strips_fail);
 }
 
 TEST(DataPlaneChaos, OnePlantedBug) {
