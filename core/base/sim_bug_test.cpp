@@ -1,5 +1,4 @@
-// A planted bug proves something only if a run or a test notices it. Runs of `sheepsim --bugs` say so themselves; this
-// looks after those that are left to tests or to `servicesim --bugs`, and after the document.
+// A planted bug proves something only if a seed or a test notices it, and a regression test only if it can fail.
 #include "core/base/sim_bug_list.hpp"
 
 #include <gtest/gtest.h>
@@ -18,18 +17,21 @@ std::set<std::string> bugs_named_in(const std::string& text) {
   return names;
 }
 
-TEST(SimBugs, ThatAreLeftToTestsAreEachPlantedByOne) {
-  std::set<std::string> left, planted;
-  for (const SourceFile& file : source_files()) {
-    const std::string text = file.text();
-    if (file.is_test() || file.path == "proptests/services/main.cpp") planted.merge(bugs_named_in(text));
-    if (file.path != "apps/sheepsim/planted_bugs.cpp") continue;
-    const std::size_t begin = text.find("of_scenarios[] = {");
-    ASSERT_NE(begin, text.npos);
-    left = bugs_named_in(text.substr(begin, text.find("};", begin) - begin));
-  }
-  EXPECT_GT(left.size(), 20u);
-  for (const std::string& bug : left) EXPECT_TRUE(planted.contains(bug)) << bug;
+TEST(SimBugs, EachHasSteeringWordsOrATestThatPlantsIt) {
+  std::set<std::string> planted;
+  for (const SourceFile& file : source_files())
+    if (file.is_test() || file.path == "apps/sheepsim/steering.cpp" || file.path == "proptests/services/main.cpp")
+      planted.merge(bugs_named_in(file.text()));
+  for (const SimBugInfo& bug : sim_bugs)
+    EXPECT_TRUE(planted.contains(std::string(bug.name)))
+        << "plant " << bug.name << " in a test, or give it steering words in apps/sheepsim/steering.cpp";
+}
+
+// Any change of timing turns a saved run into another one, which passes with or without the fix.
+TEST(SimBugs, NoSavedRunStandsInForARegressionTest) {
+  const auto folder = std::filesystem::path(source_directory()) / "sim/regressions";
+  EXPECT_TRUE(!std::filesystem::exists(folder) || std::filesystem::is_empty(folder))
+      << "add a planted bug that undoes the fix instead: see docs/design/simulation.md#regression-tests";
 }
 
 TEST(SimBugs, InTheCodeAreThoseOfTheListAndHaveValuesOfTheirOwn) {

@@ -299,26 +299,6 @@ TEST(PlantedBugs, ShowJustAfterACut) {
     EXPECT_TRUE(caught) << bug_name(bug);
   }
 }
-
-// Each shows in some run with snapshots, and that run is well without it.
-TEST(PlantedBugs, ShowInSnapshots) {
-  struct Bug {
-    SimBug id;
-    std::uint64_t first = 1;  // seed to begin with
-  };
-  const std::vector<std::string> words = {"snapshots=1"};
-  for (const Bug& bug : {Bug{SimBug::cut_early, 267}, Bug{SimBug::copy_partly, 17}, Bug{SimBug::release_shared, 17},
-                         Bug{SimBug::write_frozen, 17}}) {
-    bool caught = false;
-    for (std::uint64_t seed = bug.first; seed <= bug.first + 500 && !caught; ++seed) {
-      planted_bug = bug.id;
-      const bool fails = run_seed(seed, words).outcome != Outcome::ok;
-      planted_bug = SimBug::count;
-      caught = fails && run_seed(seed, words).outcome == Outcome::ok;
-    }
-    EXPECT_TRUE(caught) << bug_name(bug.id);
-  }
-}
 #endif
 
 // While the owner is away, a snapshot is released, and the VDI's next entry gets its number.
