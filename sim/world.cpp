@@ -70,7 +70,8 @@ bool loses_only_copies(const Config& config) {
 // A node that returns with an empty drive may join before its old identity is removed, which then keeps its share for
 // the grace time. A run that needs all copies cannot wait for long.
 std::uint32_t grace_of(const Config& config) {
-  constexpr FaultSet new_identities = bit(FaultClass::wipe) | bit(FaultClass::old_image) | bit(FaultClass::replace);
+  constexpr FaultSet new_identities =
+      bit(FaultClass::wipe) | bit(FaultClass::old_image) | bit(FaultClass::replace) | bit(FaultClass::evil);
   const bool needs_all_copies = config.persists || config.min_copies > 0;
   return needs_all_copies && (config.faults & new_identities) != 0 ? std::min(config.grace_ms, 4000u) : config.grace_ms;
 }

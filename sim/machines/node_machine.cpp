@@ -294,7 +294,14 @@ void NodeMachine::received(StreamId stream, std::size_t bytes) {
 
 OutQueue* NodeMachine::said(StreamId stream) {
   OutQueue* truth = shard(shard_of(stream)).output(stream);
-  return liar_ && truth ? &liar_->twist(stream, *truth, local(now())) : truth;
+  if (!liar_ || !truth) return truth;
+  // The node commits a large frame in parts, and the liar passes on only whole messages.
+  for (;;) {
+    OutQueue& twisted = liar_->twist(stream, *truth, local(now()));
+    if (!twisted.empty()) return &twisted;
+    truth = shard(shard_of(stream)).output(stream);
+    if (!truth || truth->empty()) return &twisted;
+  }
 }
 
 void NodeMachine::forget(StreamId stream) {
