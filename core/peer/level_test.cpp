@@ -15,6 +15,10 @@ TEST(PeerLevels, TheFourthStaysAsItIs) {
   expect_promised(source_directory() + "/core/peer/level4.txt", FormatList::of(Message{}, 4));
 }
 
+TEST(PeerLevels, TheFifthStaysAsItIs) {
+  expect_promised(source_directory() + "/core/peer/level5.txt", FormatList::of(Message{}, 5));
+}
+
 TEST(PeerLevels, WhatALaterOneBringsIsLeftOutBelowIt) {
   LeaseRequest request{1, 2, 3, {4}, 5};
   for (const Level level : {first_level, next_level}) {
