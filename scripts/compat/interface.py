@@ -11,6 +11,7 @@ from nodes import Checks, Failure, Programs
 
 LISTS = Path(__file__).parent / "interface"
 EXCEPTIONS = LISTS / "exceptions.txt"
+OBSERVED_KINDS = {"exit", "json", "metric", "plain", "port", "route"}
 
 
 def read_list(path: Path) -> set[str]:
@@ -22,15 +23,15 @@ def require_none(entries: set[str], problem: str) -> None:
         raise Failure("\n".join([f"{len(entries)} {problem}:", *sorted(entries)]))
 
 
-def compare(checks: Checks, current: set[str]) -> None:
-    exceptions = read_list(EXCEPTIONS)
+def compare(checks: Checks, current: set[str], skipped_kinds: set[str]) -> None:
+    exceptions = {entry for entry in read_list(EXCEPTIONS) if entry.split()[0] not in skipped_kinds}
     # null promises only that the key exists: whether a value is known yet can depend on timing.
     kept = current | {re.sub(r"^(json .*) (string|number|boolean|array|object)$", r"\1 null", one) for one in current}
     recorded: set[str] = set()
     for path in sorted(set(LISTS.glob("*.txt")) - {EXCEPTIONS}):
         entries = read_list(path)
         recorded |= entries
-        for kind in sorted({entry.split()[0] for entry in entries}):
+        for kind in sorted({entry.split()[0] for entry in entries} - skipped_kinds):
             promised = {entry for entry in entries - exceptions if entry.split()[0] == kind}
             with checks.check(f"{path.stem}: {len(promised)} {kind} entries"):
                 require_none(promised - kept, "entries have disappeared")
@@ -44,20 +45,23 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     for name in ("binaries", "source", "work"):
         parser.add_argument(name, type=Path)
-    parser.add_argument("--record", metavar="RELEASE")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--record", metavar="RELEASE")
+    mode.add_argument("--no-cluster", action="store_true")
     arguments = parser.parse_args()
     checks = Checks()
     entries: set[str] = set()
     with Programs(arguments.binaries, arguments.work) as programs, checks.check("all situations are reached"):
         entries |= declared(programs, arguments.source)
-        observe(Observer(programs, entries))
+        if not arguments.no_cluster:
+            observe(Observer(programs, entries))
     if checks.failed:
         return checks.summary()
     (arguments.work / "interface.txt").write_text(text := "".join(f"{entry}\n" for entry in sorted(entries)))
     if arguments.record:
         (LISTS / f"{arguments.record}.txt").write_text(text)
     else:
-        compare(checks, entries)
+        compare(checks, entries, OBSERVED_KINDS if arguments.no_cluster else set())
     return checks.summary()
 
 

@@ -6,9 +6,10 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from nodes import Programs
+from interface_kubernetes import kubernetes
+from nodes import Failure, Programs
 
-PROGRAMS = ("dog", "sheep", "shepherd", "sheepfs", "storedump", "ecstrip")
+PROGRAMS = ("dog", "sheep", "shepherd", "sheepfs", "storedump", "ecstrip", "sheepsim")
 # An indented line of a help text: the names, and what follows them up to the description.
 HELP_ROW = re.compile(r"^  (-[\w-]+(?:, ?-[\w-]+)*|[A-Za-z][\w-]*(?:, [a-z-]+)*)((?: \S+)*)", re.MULTILINE)
 
@@ -77,8 +78,17 @@ def finding_codes(source: Path) -> Iterator[str]:
             yield from (f"finding {code}" for code in re.findall(r'"([A-Z][A-Z_]{2,}[A-Z])"', path.read_text()))
 
 
+def require_csi_flags(programs: Programs, entries: set[str]) -> None:
+    """Where gRPC is installed, the driver must confirm the flags that were read from its source."""
+    offered = set(from_help(programs, "sheepdog-csi", help_text(programs, "sheepdog-csi")))
+    if differing := offered ^ {entry for entry in entries if re.match("(command|flag) sheepdog-csi", entry)}:
+        raise Failure(f"the help and the source of sheepdog-csi differ in {sorted(differing)}")
+
+
 def declared(programs: Programs, source: Path) -> set[str]:
-    entries = {*scripts(source), *finding_codes(source)}
+    entries = {*scripts(source), *finding_codes(source), *kubernetes(source)}
+    if (programs.binaries / "sheepdog-csi").exists():
+        require_csi_flags(programs, entries)
     for program in PROGRAMS:
         if (programs.binaries / program).exists():
             entries |= set(from_help(programs, program, help_text(programs, program)))

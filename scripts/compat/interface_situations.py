@@ -9,6 +9,7 @@ import json
 import urllib.request
 
 import interface_features
+import interface_level5
 from interface_observer import Observer
 from nodes import HOST, TIMEOUT_S, address, nbd_port, service_options, wait_until
 
@@ -226,6 +227,8 @@ def features(o: Observer) -> None:
     monitor_routes(o, "/api/status", "/api/pools", "/api/pool?name=fast", "/api/nodes", "/api/vdis", "/api/vdi?name=db",
                    "/api/node?id=0", "/api/vdi?name=missing")
     o.programs.stop("monitor")
+    if "command dog cluster scrub" in o.entries:
+        interface_level5.observe(o)
     interface_features.remove(o)
 
 
@@ -270,4 +273,5 @@ def observe(o: Observer) -> None:
     witness(o, f"--witness -l {HOST} -p 0", 7102)
     formatted_again(o)
     drives(o)
+    interface_level5.forced_recovery(o)
     shutdown(o)

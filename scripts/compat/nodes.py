@@ -54,10 +54,12 @@ def port_open(port: int) -> bool:
 
 def wait_until(what: str, condition: Callable[[], object]) -> None:
     deadline = time.monotonic() + TIMEOUT_S
+    pause_s = 0.05
     while not condition():
         if time.monotonic() > deadline:
             raise Failure(f"timed out waiting for {what}")
-        time.sleep(0.05)
+        time.sleep(pause_s)
+        pause_s = min(1.5 * pause_s, 0.4)  # most conditions start a program, which costs CPU time
 
 
 class Programs:
