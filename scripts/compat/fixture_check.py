@@ -1,6 +1,7 @@
 """Opens fixtures of earlier releases with the current programs. See test-fixtures.sh."""
 import argparse
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -8,6 +9,8 @@ from pathlib import Path
 from clients import require_same
 from fixture_model import Model
 from nodes import Checks, Programs
+
+FIXTURES = Path(__file__).parent.parent / "fixtures"
 
 
 def restore_backups(m: Model) -> None:
@@ -79,15 +82,38 @@ def check_fixture(checks: Checks, name: str, m: Model) -> None:
     m.stop()
 
 
+def matching(names: list[str], selection: str) -> list[str]:
+    """The fixtures that a list of releases and names selects."""
+    found = []
+    for word in filter(None, selection.split(",")):
+        matches = [name for name in names if word in (name, *name.split("/"))]
+        if not matches:
+            raise ValueError(f"no fixture is called '{word}'; there are {', '.join(names)}")
+        found += matches
+    return found
+
+
+def selected(only: str, without: str) -> list[str]:
+    names = sorted(f"{path.parent.name}/{path.name.removesuffix('.tar.xz')}" for path in FIXTURES.glob("*/*.tar.xz")
+                   if path.parent.name != "1739b1e")  # test-migrate.sh opens those
+    return sorted(set(matching(names, only) or names) - set(matching(names, without)))
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binaries", type=Path)
     parser.add_argument("work", type=Path)
-    parser.add_argument("archives", type=Path, nargs="+")
+    parser.add_argument("--only", default="")
+    parser.add_argument("--except", dest="without", default="")
     arguments = parser.parse_args()
+    try:
+        names = selected(arguments.only, arguments.without)
+    except ValueError as error:
+        print(f"error: {error}", file=sys.stderr)
+        return os.EX_USAGE
     checks = Checks()
-    for archive in arguments.archives:
-        name = f"{archive.parent.name}/{archive.name.split('.')[0]}"
+    for name in names:
+        archive = FIXTURES / f"{name}.tar.xz"
         with (Programs(arguments.binaries, arguments.work / name) as programs,
               checks.check(f"{name}: opens, restores its backups, is finalized, takes writes and restarts")):
             subprocess.run(["tar", "--extract", "--no-same-owner", "--file", archive, "-C", programs.work], check=True)

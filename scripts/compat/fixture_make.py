@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 import fixture_features
+import fixture_level5
 from clients import ACCESS_KEY, SECRET_KEY
 from fixture_model import Model
 from nodes import Checks, Failure, Programs, wait_until
@@ -228,31 +229,36 @@ def make_plain(m: Model) -> None:
           lambda: any(has_pending_strip(journal, oid) for journal in m.programs.work.glob("**/journal*/journal")))
 
 
+def add_overwrites(m: Model) -> None:
+    """In an extent store, large overwrites bypass the journal."""
+    m.create("overwritten", OBJECT)
+    m.write("overwritten", ("first", 0, 128 * KB))
+    m.write("overwritten", ("second", 64 * KB, 128 * KB), ("", 16 * KB, 32 * KB))
+
+
 def make_encrypted(m: Model) -> None:
-    """One encrypted node, with little data because they do not compress. The cluster log is compacted."""
+    """One encrypted node, with little data and no catalogs, because ciphertext does not compress."""
+    m.has_services = m.stored["services"] = False
     m.programs.dog("security disk-key test-only.key")
+    format_cluster(m)
+    add_snapshots(m, "copies", "", 16 * KB)
+    add_metadata(m)
+    clear_free_journal(m, crash(m, {"copies": [(OBJECT, 4 * KB)]}))
+
+
+def make_extent(m: Model) -> None:
+    """One node with an extent store that has grown, so no replica can hide a misread. The cluster log is compacted."""
     format_cluster(m)
     add_snapshots(m, "copies", "", 16 * KB)
     add_metadata(m)
     add_user(m)
     add_file_system(m, 10 * KB)
+    fixture_level5.add_registrations(m)
+    fixture_level5.add_archive_chain(m)
+    fixture_level5.grow_store(m, 768 * MB)
+    add_overwrites(m)
     compact_log(m)
-    clear_free_journal(m, crash(m, {"copies": [(OBJECT, 4 * KB)]}))
-
-
-def make_extent(m: Model) -> None:
-    """One node with an extent store, so no replica can hide a misread. Large overwrites bypass its journal."""
-    m.programs.dog("security disk-key test-only.key")
-    format_cluster(m)
-    add_snapshots(m, "copies", "", 16 * KB)
-    add_metadata(m)
-    add_user(m)
-    m.create("overwritten", OBJECT)
-    m.write("overwritten", ("first", 0, 128 * KB))
-    m.write("overwritten", ("second", 64 * KB, 128 * KB), ("", 16 * KB, 32 * KB))
-    empty = crash(m, {"copies": [(OBJECT, 4 * KB)], "overwritten": [(512, 1024)]})
-    if "--disk-key" in m.nodes[0]:
-        clear_free_journal(m, empty)
+    crash(m, {"copies": [(OBJECT, 4 * KB)], "overwritten": [(512, 1024)]})
 
 
 def make_pools(m: Model, compacted: bool) -> None:
@@ -271,6 +277,10 @@ def make_pools(m: Model, compacted: bool) -> None:
     fixture_features.add_group_and_schedule(m)
     fixture_features.add_trash(m)
     fixture_features.add_mirror(m)
+    fixture_level5.add_registrations(m)
+    fixture_level5.add_settings(m)
+    fixture_level5.add_cancelled_move(m)
+    fixture_level5.add_marks(m)
     if compacted:
         compact_log(m)
     m.write("coded", ("coded own", 0, 64 * KB))
@@ -284,8 +294,8 @@ FIXTURES: dict[str, tuple[Callable[[Model], None], list[str]]] = {
     "pools": (lambda m: make_pools(m, compacted=False), POOL_NODES),
     "pools-compacted": (lambda m: make_pools(m, compacted=True), POOL_NODES),
     "extent": (make_extent, [EXTENT]),
-    "extent-encrypted": (make_extent, [EXTENT + " --disk-key {work}/test-only.key"]),
-    "plain": (make_plain, ["--store plain", "--store tree --disk {work}/drive1",
+    "extent-encrypted": (make_encrypted, [EXTENT + " --disk-key {work}/test-only.key"]),
+    "plain": (make_plain, ["--store plain", "--store tree --disk {work}/drive1 --loops 3",
                            "--store plain --disk {work}/drive2 --journal {work}/journal2"]),
     "encrypted": (make_encrypted, ["--disk-key {work}/test-only.key"])}
 

@@ -49,6 +49,8 @@ class Model:
         self.replies: dict[str, Any] = stored.setdefault("replies", {})  # by command of dog
         self.backups: list[dict[str, Any]] = stored.setdefault("backups", [])
         self.holders: dict[str, str] = stored.setdefault("holders", {})  # by VDI
+        self.registered: dict[str, str] = stored.setdefault("registered", {})  # one of its holders, by VDI
+        self.has_services: bool = stored.get("services", True)  # S3 and NFS
         self.schedules: list[str] = stored.setdefault("schedules", [])
         self.mirrors: dict[str, Any] = stored.setdefault("mirrors", {})  # the secondary's VDIs, by mirror
 
@@ -89,10 +91,13 @@ class Model:
         self.sync_mirrors()
         self.programs.wait_healthy()
 
+    def start_node(self, node: int) -> None:
+        services = service_options(node) if self.has_services else ""
+        self.programs.start_node(node, f"--poll-us 0 {services} {self.nodes[node].format(work=self.programs.work)}")
+
     def start(self) -> None:
-        for node, options in enumerate(self.nodes):
-            self.programs.start_node(
-                node, f"--poll-us 0 {service_options(node)} {options.format(work=self.programs.work)}")
+        for node in range(len(self.nodes)):
+            self.start_node(node)
         self.programs.wait_for_nodes(len(self.nodes))
 
     def stop(self) -> None:
@@ -121,7 +126,8 @@ class Model:
 
     def connect(self, name: str) -> Any:
         client = nbd.NBD()
-        client.set_export_name(f"{name}?exclusive={self.holders[name]}" if name in self.holders else name)
+        holder = (self.holders | self.registered).get(name)
+        client.set_export_name(f"{name}?exclusive={holder}" if holder else name)
         client.connect_tcp(HOST, str(nbd_port(0)))
         return client
 
@@ -261,6 +267,8 @@ class Model:
             "every byte and attribute of the files": self.verify_files,
             "settings, attributes, ACLs and users": self.verify_replies,
             "locks": self.verify_locks}
+        if not self.has_services:
+            steps = {what: step for what, step in steps.items() if step not in (self.verify_objects, self.verify_files)}
         for what, step in steps.items():
             with checks.check(f"{when}: {what}"):
                 step()
