@@ -4,18 +4,19 @@ import os
 import re
 import subprocess
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 
 from interrupter import Interrupter
-from local_cluster import BINARIES, ROOT, TIMEOUT_S, Node, wait_until
+from local_cluster import BINARIES, TIMEOUT_S, Node, wait_until
 from ports import HOST
 
 SIZE = 16 << 20
 MARK = b"MARKED-BLOCK"
-PREVIOUS_RELEASE = ROOT / "build/release-d8b67ccc/build/release/bin"
+PREVIOUS_RELEASE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "sheepdog/releases/d8b67ccc")
 needs_previous_release = pytest.mark.skipif(not (PREVIOUS_RELEASE / "sheep").exists(),
-                                            reason="test-release-upgrade.sh builds that release")
+                                            reason="scripts/compat/old-release.sh d8b67ccc builds that release")
 
 
 def start(cluster, *options, programs=(BINARIES, BINARIES)):

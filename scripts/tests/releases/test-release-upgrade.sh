@@ -5,33 +5,19 @@
 #
 #   scripts/test-release-upgrade.sh [--from COMMIT] [--old DIR] [--keep] [--preset NAME]
 #
-#     --from COMMIT  the release: d8b67ccc (0.2.0, the default) or 4e04082
-#     --old DIR   use the programs in DIR. By default the previous release is built from the Git history, once,
-#                 in build/release-COMMIT/; without that history the exit code is 77.
+#     --from COMMIT  the release: 89c6f71e (0.3.0, the default), d8b67ccc (0.2.0) or 4e04082 (0.1.0)
+#     --old DIR      use the programs in DIR. By default scripts/compat/old-release.sh builds the release, once, into
+#                    ~/.cache/sheepdog/releases/; without the Git history the exit code is 77.
 set -uo pipefail
 # shellcheck source=scripts/compat/namespace.sh
 source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../compat/namespace.sh"
-commit=d8b67ccc old=''
+commit=89c6f71e old=''
 read_options "--from=commit --old=old" "$@"
 need_binaries
 new=$SD_BIN
 [[ -x $new/sheepsim ]] || die "$new/sheepsim is missing; it checks the clients' history"
 
-build_previous_release() {
-  local tree=$SD_ROOT/build/release-$commit
-  old=$tree/build/release/bin
-  [[ ! -e $tree/built || ! -x $old/shepherd ]] || return 0
-  git -C "$SD_ROOT" cat-file -e "$commit^{commit}" 2>/dev/null ||
-    not_here "commit $commit is not in this clone's history (run git fetch --unshallow, or pass --old DIR)"
-  step "building $commit in $tree"
-  mkdir -p "$tree" && git -C "$SD_ROOT" archive "$commit" | tar -x -C "$tree" || return 1
-  (cd "$tree" && cmake --preset release -DCMAKE_C_COMPILER=gcc -DCMAKE_CXX_COMPILER=g++ -DCMAKE_CXX_FLAGS=-w \
-    -DCMAKE_CXX_FLAGS_RELWITHDEBINFO='-Og -DNDEBUG' &&
-    cmake --build --preset release -j "$SD_JOBS" --target sheep dog shepherd) \
-    >"$tree/build.log" 2>&1 || { tail -n 30 "$tree/build.log"; return 1; }
-  touch "$tree/built"
-}
-[[ -n $old ]] || build_previous_release || die "cannot build $commit"
+[[ -n $old ]] || old=$("$SD_ROOT/scripts/compat/old-release.sh" "$commit") || exit
 [[ -x $old/sheep && -x $old/dog ]] || die "$old has no sheep and dog"
 
 SD_NODES=3
@@ -94,13 +80,18 @@ change_properties() {
 }
 check_properties() { (( old_level < 4 )) || check "$1" with "$2" change_properties "$3"; }
 monitor_sees_vdis() {
-  curl -fsS "http://127.0.0.1:$(http_port 3)/healthz" && curl -fsS "http://127.0.0.1:$(http_port 3)/metrics" | grep coded-image
+  local url
+  url=http://127.0.0.1:$(http_port 3)
+  curl -fsS "$url/healthz" && curl -fsS "$url/api/disks" | jq --exit-status 'any(.disks[]; .name == "coded-image")' &&
+    curl -fsS "$url/metrics" >"$work/metrics" || return 1
+  # Only later releases name VDIs in the monitor's metrics.
+  [[ $1 == "$old" && $old_level -lt 4 ]] || grep coded-image "$work/metrics"
 }
 monitor() {
   local pid status=0
   "$1/shepherd" --seed "$SD_BIND:$(node_port 2)" -p "$(http_port 3)" --heartbeat-interval 0.2 "$(mktemp -dp "$work")" &
   pid=$!
-  wait_until 60 "the monitor" monitor_sees_vdis || status=1
+  wait_until 60 "the monitor" monitor_sees_vdis "$1" || status=1
   kill "$pid" && wait "$pid" && return $status
 }
 
