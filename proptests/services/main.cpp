@@ -22,19 +22,27 @@
 namespace sd::servicesim {
 namespace {
 
-constexpr std::uint64_t large_run = 500;  // seeds; so many must reach every goal
+constexpr std::uint64_t large_run = 500;           // seeds; so many must reach every goal
+constexpr std::uint64_t most_steered_seeds = 300;  // the bound of the search after a stale seed
 
 struct ServiceBug {
   SimBug bug;
+  runs::Words words;        // they steer its runs; none: a few plain seeds catch it
   std::string_view only{};  // the service that has it; empty: both
 };
-constexpr ServiceBug service_bugs[] = {
-    {SimBug::stale_holder_replies},       {SimBug::holder_skips_lease_wait},
-    {SimBug::extent_reused_under_reader}, {SimBug::row_commits_before_data},
-    {SimBug::pool_service_skips_charge},  {SimBug::body_freed_after_unknown_commit, "s3"},
-    {SimBug::stale_access_key, "s3"},     {SimBug::extent_reused_before_trim_is_durable, "nfs"},
-    {SimBug::nfs_verifier_kept, "nfs"},   {SimBug::service_runs_old_requests},
-    {SimBug::restore_keeps_ids, "nfs"}};
+const ServiceBug service_bugs[] = {
+    {SimBug::stale_holder_replies, {"faults=stall,ended_locks", "nodes=3"}},
+    {SimBug::holder_skips_lease_wait, {"faults=stall,ended_locks", "nodes=3"}},
+    {SimBug::extent_reused_under_reader, {}},
+    {SimBug::row_commits_before_data, {"faults=power_cut"}},
+    {SimBug::pool_service_skips_charge, {}},
+    {SimBug::service_runs_old_requests, {}},
+    {SimBug::body_freed_after_unknown_commit, {"faults=lost_attachment,ended_locks"}, "s3"},
+    {SimBug::stale_access_key, {"faults=failing_calls", "nodes=3"}, "s3"},
+    {SimBug::extent_reused_before_trim_is_durable, {"faults=power_cut"}, "nfs"},
+    {SimBug::nfs_verifier_kept, {"faults=crash"}, "nfs"},
+    {SimBug::restore_keeps_ids, {"faults=save"}, "nfs"},
+};
 
 // False in a build without planted bugs.
 bool plant([[maybe_unused]] SimBug bug) {
@@ -95,21 +103,29 @@ std::optional<std::uint64_t> catching_seed(const Subject& subject, Batch batch, 
   return std::nullopt;
 }
 
-bool catches(const Subject& subject, const Batch& batch, SimBug bug, sim::RecordedSeeds& recorded) {
+// Words on the command line replace the steering words, and lift the bound.
+bool catches(const Subject& subject, Batch batch, const ServiceBug& planted, sim::RecordedSeeds& recorded) {
+  const SimBug bug = planted.bug;
+  if (to_words(batch.settings) == to_words({})) {
+    batch.settings = parse_settings(planted.words).value();
+    batch.last = std::min(batch.last, batch.first + most_steered_seeds - 1);
+  }
   auto seed = recorded.find(bug_name(bug));
   if (seed) seed = catching_seed(subject, {.first = *seed, .last = *seed, .settings = batch.settings}, bug);
   if (!seed) seed = catching_seed(subject, batch, bug);
   if (seed) recorded.on_found(bug_name(bug), *seed);
-  fmt::print("{}: {}\n", bug_name(bug), seed ? fmt::format("caught by seed {}", *seed) : "NOT CAUGHT");
+  const std::string result = seed ? fmt::format("caught by seed {}", *seed)
+                                  : fmt::format("NOT CAUGHT by seeds {}..{}", batch.first, batch.last);
+  fmt::print("{}: {}, with {}\n", bug_name(bug), result, fmt::join(to_words(batch.settings), " "));
   return seed.has_value();
 }
 
 bool run_bugs(const Subject& subject, const Batch& batch, std::string_view chosen, sim::RecordedSeeds& recorded) {
   unsigned planted = 0, caught = 0;
-  for (const auto& [bug, only] : service_bugs) {
-    if (chosen.empty() ? !only.empty() && only != subject.name : chosen != bug_name(bug)) continue;
+  for (const ServiceBug& each : service_bugs) {
+    if (chosen.empty() ? !each.only.empty() && each.only != subject.name : chosen != bug_name(each.bug)) continue;
     ++planted;
-    if (catches(subject, batch, bug, recorded)) ++caught;
+    if (catches(subject, batch, each, recorded)) ++caught;
   }
   fmt::print("{} of {} planted bugs caught\n", caught, planted);
   return caught == planted;
