@@ -141,7 +141,7 @@ int main(int argc, char** argv) {
   app.option("--replay-decisions", decisions_to_replay, "run by the choices that --write-decisions wrote");
   app.option("--bug", bug_name, "plant this bug; with --seeds, say how many seeds catch it");
   app.flag("--bugs", bugs, "with --seeds: try every planted bug");
-  app.flag("--common", common_bugs, "with --bugs: leave out those that take hundreds of seeds");
+  app.flag("--common", common_bugs, "has no effect: a few steered seeds catch each bug of --bugs");
   app.flag("--probes", show_probes,
            "with --seeds: also how many of them reach each rare path of the machines; fails if one is never "
            "reached that no scenario takes");
@@ -242,7 +242,7 @@ int main(int argc, char** argv) {
     auto recorded = RecordedSeeds::load(recorded_file);
     if (!recorded) return 1;
     if (bug) return catch_bug(first, last, options, *bug, *recorded) ? 0 : 1;
-    if (bugs) return catch_bugs(first, last, options, common_bugs, *recorded) ? 0 : 1;
+    if (bugs) return catch_bugs(first, last, options, *recorded) ? 0 : 1;
     if (!recorded_file.empty()) return reach_probes(first, last, options, *recorded);
     return many_seeds(first, last, options, !stop_at_first, show_probes);
   }

@@ -11,8 +11,7 @@ namespace sd::sim {
 
 namespace {
 
-// The bounds of the search after a stale seed.
-constexpr std::uint64_t most_steered_seeds = 300, most_rare_seeds = 2000;
+constexpr std::uint64_t most_steered_seeds = 300;  // the bound of the search after a stale seed
 
 // A bug is caught by a seed that fails with it and passes without it. A run that is out of time proves nothing.
 std::optional<SeedResult> first_catch(std::uint64_t first, std::uint64_t last, BatchOptions options, SimBug bug) {
@@ -37,7 +36,7 @@ bool catch_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, co
   const bool steered = steering != table.end() && options.overrides.empty();
   if (steered) {
     options.overrides = words_of(*steering, options.protection);
-    last = first + std::min(last - first, (steering->is_rare ? most_rare_seeds : most_steered_seeds) - 1);
+    last = first + std::min(last - first, most_steered_seeds - 1);
   }
   const auto start = RealClock::now();
   const auto known = recorded.find(bug.name);
@@ -57,11 +56,9 @@ bool catch_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, co
   return caught.has_value();
 }
 
-bool catch_bugs(std::uint64_t first, std::uint64_t last, const BatchOptions& options, bool only_common,
-                RecordedSeeds& recorded) {
+bool catch_bugs(std::uint64_t first, std::uint64_t last, const BatchOptions& options, RecordedSeeds& recorded) {
   std::size_t tried = 0, caught = 0;
   for (const Steering& each : steered_bugs(options.protection)) {
-    if (each.is_rare && only_common) continue;
     ++tried;
     if (catch_bug(first, last, options, *std::ranges::find(sim_bugs, each.bug, &SimBugInfo::id), recorded)) ++caught;
   }

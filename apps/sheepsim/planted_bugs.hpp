@@ -10,8 +10,7 @@ namespace sd::sim {
 bool catch_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug,
                RecordedSeeds& recorded);
 
-// The same for all bugs in steering.hpp that belong to this simulator. `only_common` skips the rare ones.
-bool catch_bugs(std::uint64_t first, std::uint64_t last, const BatchOptions& options, bool only_common,
-                RecordedSeeds& recorded);
+// The same for all bugs in steering.hpp that belong to this simulator.
+bool catch_bugs(std::uint64_t first, std::uint64_t last, const BatchOptions& options, RecordedSeeds& recorded);
 
 }  // namespace sd::sim

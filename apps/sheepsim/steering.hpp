@@ -13,7 +13,6 @@ namespace sd::sim {
 struct Steering {
   SimBug bug;
   std::string_view words;  // where its runs differ from a small, short one without faults and features
-  bool is_rare = false;    // it takes hundreds of seeds all the same
 };
 
 std::span<const Steering> steered_bugs(bool two_clusters);

@@ -1,5 +1,6 @@
 // One node alone, step by step.
 #include <algorithm>
+#include <optional>
 
 #include "core/node/node.hpp"
 
@@ -17,31 +18,36 @@ namespace node_test {
 class Starting {
  public:
   // With `seeds` it waits to join their cluster instead.
-  explicit Starting(std::vector<Endpoint> seeds = {}) : node_(options(std::move(seeds)), pool_, 1) {
-    node_.start(now_, fx_);
+  explicit Starting(std::vector<Endpoint> seeds = {}) : options_(options(std::move(seeds))) { restart(); }
+
+  void restart() {
+    disk_.kill();
+    fx_ = {};
+    node_.emplace(options_, pool_, ++starts_);
+    node_->start(now_, fx_);
   }
 
   bool run(std::size_t operations) {
     advance(operations);
-    node_.stop(now_, fx_);
-    while (!node_.stopped() && step()) {
+    node_->stop(now_, fx_);
+    while (!node_->stopped() && step()) {
     }
     // A driver may hand in what was under way before it looks again.
-    const bool stopped = node_.stopped();
+    const bool stopped = node_->stopped();
     submit();
     while (disk_.in_flight() > 0 && step()) {
     }
-    return stopped && node_.stopped() && node_.fatal().empty();
+    return stopped && node_->stopped() && node_->fatal().empty();
   }
 
   // Another node sends these bytes one by one. For each: did it reach a machine?
   std::vector<bool> hear(std::string_view bytes) {
     open();
-    const StreamId stream = node_.on_accept(now_, Service::peer, fx_);
+    const StreamId stream = node_->on_accept(now_, Service::peer, fx_);
     std::vector<bool> reached;
     for (const char byte : bytes) {
-      node_.receive_buffer(stream).front() = static_cast<std::byte>(byte);
-      reached.push_back(node_.on_received(now_, stream, 1, fx_));
+      node_->receive_buffer(stream).front() = static_cast<std::byte>(byte);
+      reached.push_back(node_->on_received(now_, stream, 1, fx_));
     }
     return reached;
   }
@@ -51,7 +57,7 @@ class Starting {
     }
   }
   void open() {
-    while (!node_.status(now_).open && step()) {
+    while (!node_->status(now_).open && step()) {
     }
   }
 
@@ -64,10 +70,10 @@ class Starting {
     hello.address = Endpoint::v4(127, 0, 0, 1, 7002);
     std::string frame;
     peer::encode(hello, frame);
-    const StreamId stream = node_.on_accept(now_, Service::peer, fx_);
+    const StreamId stream = node_->on_accept(now_, Service::peer, fx_);
     for (const char byte : frame) {
-      node_.receive_buffer(stream).front() = static_cast<std::byte>(byte);
-      node_.on_received(now_, stream, 1, fx_);
+      node_->receive_buffer(stream).front() = static_cast<std::byte>(byte);
+      node_->on_received(now_, stream, 1, fx_);
     }
     return stream;
   }
@@ -75,15 +81,24 @@ class Starting {
   void receive(StreamId stream, const std::vector<peer::Message>& messages) {
     std::string frames;
     for (const peer::Message& message : messages) peer::encode(message, frames);
-    const auto buffer = node_.receive_buffer(stream);
+    const auto buffer = node_->receive_buffer(stream);
     ASSERT_GE(buffer.size(), frames.size());
     frames.copy(reinterpret_cast<char*>(buffer.data()), frames.size());
-    node_.on_received(now_, stream, frames.size(), fx_);
+    node_->on_received(now_, stream, frames.size(), fx_);
   }
-  NodeStatus status() const { return node_.status(now_); }
+  NodeStatus status() const { return node_->status(now_); }
   Time now() const { return now_; }
-  bool must_stop() const { return !node_.fatal().empty(); }
-  void disconnect(StreamId stream) { node_.on_closed(now_, stream, fx_); }
+  bool must_stop() const { return !node_->fatal().empty(); }
+  // Lets the node's next connection to that address succeed.
+  StreamId accept_at(const Endpoint& address) {
+    const auto dial = [&] { return std::ranges::find(fx_.dial, address, &StreamEffects::Dial::to); };
+    while (dial() == fx_.dial.end())
+      if (!step()) return 0;
+    const StreamId stream = dial()->stream;
+    node_->on_dialed(now_, stream, DialResult::connected, fx_);
+    return stream;
+  }
+  void disconnect(StreamId stream) { node_->on_closed(now_, stream, fx_); }
   bool has_closed(StreamId stream) const { return std::ranges::count(fx_.close, stream) > 0; }
 
  private:
@@ -102,12 +117,12 @@ class Starting {
   bool step() {
     submit();
     if (disk_.in_flight() > 0) {
-      node_.on_disk(now_, disk_.complete_any(), fx_);
+      node_->on_disk(now_, disk_.complete_any(), fx_);
       return true;
     }
-    if (node_.next_deadline() == never) return false;
-    now_ = std::max(now_, node_.next_deadline());
-    node_.tick(now_, fx_);
+    if (node_->next_deadline() == never) return false;
+    now_ = std::max(now_, node_->next_deadline());
+    node_->tick(now_, fx_);
     return now_ < seconds(60);
   }
 
@@ -115,7 +130,9 @@ class Starting {
   testing::MemoryDisk disk_{pool_, 1};
   Effects fx_;
   Time now_ = seconds(1);
-  Node node_;
+  std::uint64_t starts_ = 0;
+  const NodeOptions options_;
+  std::optional<Node> node_;
 };
 
 TEST(Node, StopsWheneverItIsToldTo) {
@@ -169,6 +186,22 @@ TEST(Node, TakesNoLeaseAfterItHasLearnedThatItsDirectoryIsStale) {
                                                  peer::LeaseGrant{self.incarnation, node.now(), 0}});
     EXPECT_TRUE(node.must_stop());
     return !node.status().has_lease;
+  });
+}
+
+// Peers may know it by different incarnations. Restarting all connections for each of them would never end.
+TEST(Node, ShowsAnEarlierIncarnationOnlyToThePeerThatAsks) {
+  expect_only_bug_breaks(SimBug::one_incarnation_for_all, [] {
+    Starting node({Endpoint::v4(127, 0, 0, 1, 7002), Endpoint::v4(127, 0, 0, 1, 7004)});
+    node.open();
+    const NodeStatus earlier = node.status();
+    node.restart();
+    node.open();
+    const StreamId to_asker = node.accept_at(Endpoint::v4(127, 0, 0, 1, 7003));
+    const StreamId to_other = node.accept_at(Endpoint::v4(127, 0, 0, 1, 7005));
+    node.receive(node.connect(0), {peer::KnownIncarnation{earlier.id, earlier.incarnation}});
+    EXPECT_TRUE(node.has_closed(to_asker));
+    return !node.has_closed(to_other);
   });
 }
 
