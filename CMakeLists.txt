@@ -15,6 +15,7 @@ option(SD_UNITY "Compile the files of a folder as one: a clean build takes far l
 option(SD_WERROR "Treat warnings as errors" ON)
 set(SD_DPDK AUTO CACHE STRING "The DPDK transport: AUTO (if libdpdk is installed), ON or OFF")
 set(SD_LOWEST_LEVEL "" CACHE STRING "O0, O1 or O2: optimise each folder as it is declared, but at least so much")
+set(SD_HIGHEST_LEVEL O2 CACHE STRING "With SD_LOWEST_LEVEL: and at most so much")
 set(SD_SANITIZE "" CACHE STRING "Sanitizers for everything, as in -fsanitize=")
 
 find_program(CCACHE ccache)
@@ -160,10 +161,11 @@ sd_test_with(core_store core_drives core_member core_background)
 sd_test_with(core_node core_replication core_volume core_recovery core_ownership core_vdi_jobs core_gateway core_qos core_nbd core_vhost core_front)
 sd_test_with(core_host core_nfs core_http core_s3 core_swift core_monitor core_backup core_mirror)
 sd_test_with(runtime_node secure runtime_os runtime_net runtime_client runtime_vhost)
-sd_test_with(runtime_backup runtime_bucket runtime_map options dog_output)
+sd_test_with(runtime_backup runtime_bucket runtime_map options dog_arguments dog_output)
 sd_test_with(runtime_catalog runtime_rescue runtime_nfs runtime_http runtime_objects runtime_monitor)
 
-# O2 is for the I/O path and the simulator, O1 for what else tests run a lot, and O0 for the rest. Releases raise O0 to O1.
+# O2 is for the I/O path and the simulator, O1 for what else tests run a lot, and O0 for the rest. Releases raise O0 to O1,
+# and the test build lowers O2 to O1.
 # Each line names what the folder includes, no more and no less: core/base/layering_test.cpp compares them.
 sd_folder(core_base core/base O2 PkgConfig::ISAL)
 sd_folder(core_access core/access O2 core_base)

@@ -21,7 +21,7 @@ using namespace sd;
 using namespace sd::cluster;
 
 constexpr std::uint64_t objects = 3, quarter = limits::object_size / 4, quarters = 4 * objects;
-using Bytes = std::array<int, quarters>;  // 0: zeros, else the number of a write
+using Contents = std::array<int, quarters>;  // 0: zeros, else the number of a write
 
 class World {
  public:
@@ -159,7 +159,7 @@ class World {
 
   State state_ = cluster::testing::some_members(2);
   std::vector<std::string> disks_, snapshots_;
-  std::map<std::string, Bytes> shown_;                       // by name; zeros past the end
+  std::map<std::string, Contents> shown_;                    // by name; zeros past the end
   std::set<std::pair<std::uint64_t, std::uint64_t>> owned_;  // created_index of the entry, object
   int counter_ = 0;
 };

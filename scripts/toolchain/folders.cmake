@@ -11,7 +11,8 @@ function(sd_unity target files)
   endif()
 endfunction()
 
-# sd_optimise(TARGET O0|O1|O2): its level, unless SD_LOWEST_LEVEL is higher. Without that, the build type decides.
+# sd_optimise(TARGET O0|O1|O2): its level, between SD_LOWEST_LEVEL and SD_HIGHEST_LEVEL. Without the former, the build
+# type decides.
 function(sd_optimise target level)
   get_target_property(earlier ${target} SD_LEVEL)
   if(NOT level MATCHES "^O[012]$" OR (earlier AND NOT earlier STREQUAL level))
@@ -21,6 +22,8 @@ function(sd_optimise target level)
   if(SD_LOWEST_LEVEL)
     if(level STRLESS SD_LOWEST_LEVEL)
       set(level ${SD_LOWEST_LEVEL})
+    elseif(level STRGREATER SD_HIGHEST_LEVEL)
+      set(level ${SD_HIGHEST_LEVEL})
     endif()
     target_compile_options(${target} PRIVATE -${level})
     if(level STREQUAL "O1")  # a false alarm at this level
