@@ -195,7 +195,8 @@ std::vector<Feature> make_rows() { return {
    },
    .is_on = [](const Config& c) { return c.data_strips > 1; }, .off_value = 1, .setup = setup::erasure_code},
   {.name = "keys", .odds = one_in(Site::keys, 6), .flag = &Config::keys},
-  {.name = "disks", .odds = one_in(Site::disks, 5), .is_on = [](const Config& c) { return c.disks > 1; }, .off_value = 1,
+  {.name = "disks", .odds = one_in(Site::disks, 5), .is_on = [](const Config& c) { return c.disks > 1; },
+   .off_value = 1,
    .setup = [](FeatureDraw& d) { d.config.disks = 2 + d.below(Site::disks, 2); }},
   {.name = "disk_loss", .odds = one_in(Site::disks, 2),
    .needs = [](const Config& c) { return c.disks > 1 && survives_more(c); },
@@ -226,7 +227,8 @@ std::vector<Feature> make_rows() { return {
    .avoids = "break_plan lose_majority", .is_on = [](const Config& c) { return c.min_copies > 0; },
    .setup = [](FeatureDraw& d) { d.config.min_copies = 2 + d.below(Site::min_copies, d.config.copies - 1); }},
   // It more than doubles the length of a run, so no seed draws it. scripts/test.sh runs it in a step of its own.
-  {.name = "persists", .suits = has_three_nodes_and_copies, .excludes = "upgrade break_plan evil", .flag = &Config::persists},
+  {.name = "persists", .suits = has_three_nodes_and_copies, .excludes = "upgrade break_plan evil",
+   .flag = &Config::persists},
   {.name = "moves", .odds = one_in(Site::moves, 3), .flag = &Config::moves},
   // A slow link may cost a node its place, and a slow drive cannot be told from one that hangs.
   {.name = "slow_node", .odds = one_in(Site::slow_node, 4), .needs = survives_more,

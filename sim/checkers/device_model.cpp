@@ -11,8 +11,8 @@ namespace sd::sim {
 namespace {
 
 constexpr std::size_t sector_bytes = 512;
-constexpr std::size_t words = sector_bytes / 8;
-using SectorWords = std::array<std::uint64_t, words>;
+constexpr std::size_t sector_words = sector_bytes / 8;
+using SectorWords = std::array<std::uint64_t, sector_words>;
 
 std::uint64_t mix(std::uint64_t z) {
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ull;
@@ -24,7 +24,7 @@ void make_sector(SectorWords& out, std::uint32_t volume, std::uint64_t sector, O
   out[0] = std::uint64_t{volume} << 32 | op;
   out[1] = sector;
   const std::uint64_t pattern = mix(out[0] * 0x9e3779b97f4a7c15ull + sector) | 1;
-  for (std::size_t i = 2; i < words; ++i) out[i] = pattern * i;
+  for (std::size_t i = 2; i < sector_words; ++i) out[i] = pattern * i;
 }
 
 std::string describe(DeviceModel::Kind kind) {
