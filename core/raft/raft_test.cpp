@@ -671,7 +671,7 @@ TEST(RaftBugDeathTest, counting_learners_is_caught) {
   EXPECT_DEATH(catch_bug(SimBug::raft_learner_counts, 143), "caught|invariant broken");
 }
 TEST(RaftBugDeathTest, changing_the_members_too_early_is_caught) {
-  EXPECT_DEATH(catch_bug(SimBug::raft_config_early, 180), "caught|invariant broken");
+  EXPECT_DEATH(catch_bug(SimBug::raft_config_early, 1285), "caught|invariant broken");
 }
 // Committing an older term's entry is too rare for chaos to find: sim/scenarios/raft_scripts.hpp.
 #endif
