@@ -1,15 +1,12 @@
 """The fixtures that pytest tests of real programs share."""
-import contextlib
 import os
 import subprocess
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-import ports
-from local_cluster import BINARIES, Cluster
+from local_cluster import BINARIES, LIGHT, Cluster, Node, private_cluster
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
@@ -17,10 +14,22 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
     """A directory and ports, without nodes until `cluster.start()`. All of it is removed after the test."""
-    # pytest's own temporary paths are too long for Unix sockets.
-    with tempfile.TemporaryDirectory(prefix="sheepdog-", dir=os.environ.get("SD_TEST_DIR")) as directory:
-        with ports.reserve() as reserved, contextlib.closing(Cluster(Path(directory), reserved)) as made:
-            yield made
+    with private_cluster() as made:
+        yield made
+
+
+@pytest.fixture(scope="session")
+def running_node() -> Iterator[Node]:
+    with private_cluster() as made:
+        yield made.start(1, *LIGHT)[0]
+
+
+@pytest.fixture
+def shared_node(running_node: Node) -> Iterator[Node]:
+    """A cluster of one node without VDIs, for tests that inject no fault and change no setting of the cluster."""
+    yield running_node
+    for vdi in running_node.dog("vdi", "list"):
+        running_node.dog("vdi", "delete", "--force", "--permanent", "--", vdi["name"])
 
 
 @pytest.fixture

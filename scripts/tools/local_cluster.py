@@ -1,17 +1,20 @@
 """Real nodes on this machine, for the pytest fixture `cluster`."""
+import contextlib
 import json
 import os
 import subprocess
+import tempfile
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from ports import HOST, port_open
+from ports import HOST, port_open, reserve
 
 ROOT = Path(__file__).resolve().parents[2]
 BINARIES = Path(os.environ.get("SD_BIN", ROOT / "build" / os.environ.get("SD_PRESET", "release") / "bin"))
 TIMEOUT_S = 90
+LIGHT = ("--journal-size", "32", "--poll-us", "0")  # options of sheep that save CPU time
 # Hides the machine's rpcbind from a node, and denies it port 111.
 WITHOUT_RPCBIND = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount -t tmpfs run /run && exec "$@"', "sh"]
 
@@ -108,3 +111,12 @@ class Cluster:
             node.kill()
             print(f"---- {node.log.name}\n{node.log.read_text(errors='replace')[-3000:]}")  # shown after a failure
         assert not exited, f"exited during the test: {exited}"
+
+
+@contextlib.contextmanager
+def private_cluster() -> Iterator[Cluster]:
+    """A directory and ports, without nodes until `start()`. All of it is removed when the block ends."""
+    # pytest's own temporary paths are too long for Unix sockets.
+    with tempfile.TemporaryDirectory(prefix="sheepdog-", dir=os.environ.get("SD_TEST_DIR")) as directory:
+        with reserve() as ports, contextlib.closing(Cluster(Path(directory), ports)) as cluster:
+            yield cluster

@@ -2,14 +2,7 @@
 import shlex
 import subprocess
 
-import pytest
-
-from local_cluster import wait_until
-
-
-@pytest.fixture
-def node(cluster):
-    return cluster.start(1, "--journal-size", "32", "--poll-us", "0")[0]
+from local_cluster import LIGHT, wait_until
 
 
 def paste(node, command):
@@ -17,7 +10,8 @@ def paste(node, command):
     subprocess.run(["bash", "-c", dog + command.removeprefix("dog")], cwd=node.directory.parent, check=True)
 
 
-def test_advised_commands_act_only_on_the_named_vdi(node):
+def test_advised_commands_act_only_on_the_named_vdi(shared_node):
+    node = shared_node
     node.dog("vdi", "create", "web", "4M")
     node.dog("vdi", "lock", "take", "web")
     address = node.dog("node", "list")[0]["address"]
@@ -32,7 +26,8 @@ def test_advised_commands_act_only_on_the_named_vdi(node):
     assert not (node.directory.parent / "ran").exists()
 
 
-def test_subcommands_share_one_syntax_for_quantities(node):
+def test_subcommands_share_one_syntax_for_quantities(cluster):
+    node, = cluster.start(1, *LIGHT)
     node.dog("-t", "030", "vdi", "create", "d", "4M", "-c", "01")
     node.dog("cluster", "wait", "healthy", "--for", "5m")
     for text, seconds in (("90min", 5400), ("030", 30), ("1m30", 90)):
@@ -48,14 +43,14 @@ def test_subcommands_share_one_syntax_for_quantities(node):
         assert result.returncode == 64 and error in result.stderr, command
 
 
-def test_a_long_attribute_is_told_the_limit(node):
-    node.dog("vdi", "create", "d", "4M")
-    result = node.run_dog("vdi", "setattr", "d", "key", "v" * 100_000)
+def test_a_long_attribute_is_told_the_limit(shared_node):
+    shared_node.dog("vdi", "create", "d", "4M")
+    result = shared_node.run_dog("vdi", "setattr", "d", "key", "v" * 100_000)
     assert result.returncode == 1 and "1024" in result.stderr
 
 
 def test_plain_lists_have_only_rows(cluster):
-    node, = cluster.start(1, "--journal-size", "32", "--poll-us", "0", "--http-port", str(cluster.ports[4]))
+    node, = cluster.start(1, *LIGHT, "--http-port", str(cluster.ports[4]))
 
     def plain(command):
         return [line.split("\t") for line in node.run_dog("-o", "plain", *command.split()).stdout.splitlines()]

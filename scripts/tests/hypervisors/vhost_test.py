@@ -8,23 +8,23 @@ import pytest
 
 import vhost_client as v
 from linux_guest import VERSIONS, Guest
+from local_cluster import LIGHT
 
 SIZE = 16 * v.MB
 ATTACH = ("vdi", "attach", "d", "--holder", "vm", "--socket", "s")
 
 
-@pytest.fixture
-def node(cluster):
-    node, = cluster.start(1, "--journal-size", "32", "--poll-us", "0")
+def with_attached_vdi(node):
     node.dog("vdi", "create", "d", SIZE)
     node.dog(*ATTACH)
     return node
 
 
 @pytest.fixture
-def device(node):
-    with closing(v.Device(str(node.directory / "vhost/s"), queues=2)) as device:
+def device(shared_node):
+    with closing(v.Device(str(with_attached_vdi(shared_node).directory / "vhost/s"), queues=2)) as device:
         yield device
+    shared_node.dog("vdi", "detach", "d", "--force")
 
 
 def write_and_read(device):
@@ -59,7 +59,8 @@ def test_cloud_hypervisor_expects_the_range_of_the_dirty_log_back(device):
 
 @pytest.mark.long
 @pytest.mark.parametrize("versions", VERSIONS, ids=lambda versions: f"qemu-{versions[0]}")
-def test_a_guest_boots_with_the_printed_arguments_and_survives_a_restart(node, versions, tmp_path):
+def test_a_guest_boots_with_the_printed_arguments_and_survives_a_restart(cluster, versions, tmp_path):
+    node = with_attached_vdi(cluster.start(1, *LIGHT)[0])
     printed = node.run_dog(*ATTACH, "--format", "qemu10" if versions[0] == "10" else "qemu").stdout
     memory = "-object memory-backend-memfd,id=ram,size=256M,share=on -machine memory-backend=ram"
     with closing(Guest(tmp_path, versions, [], shlex.split(f"{memory} {printed}"))) as guest:

@@ -11,10 +11,9 @@ import pytest
 
 from csi_plugin import MIB, Controller, Refused, capability
 from interrupter import Interrupter
-from local_cluster import BINARIES, TIMEOUT_S, Node, wait_until
+from local_cluster import BINARIES, LIGHT, TIMEOUT_S, Node, wait_until
 from ports import HOST
 
-LIGHT = ("--journal-size", "32", "--poll-us", "0")
 SHARED = capability("block", "MULTI_NODE_MULTI_WRITER")
 
 
