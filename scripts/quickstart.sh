@@ -134,7 +134,7 @@ else
 Everything was stopped and deleted. What to try next:
   scripts/quickstart.sh --keep         the same, but leaves the cluster running
   scripts/cluster.sh start --format    a three-node cluster on this machine
-  scripts/test.sh                      installs the test dependencies and runs all tests
+  scripts/test.sh                      installs the test dependencies and runs the tests
   scripts/setup.sh; scripts/bench.sh   benchmarks this machine against other NBD servers
 END
 fi

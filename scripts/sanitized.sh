@@ -2,6 +2,7 @@
 # Runs a test script against sanitized programs. It fails if any process wrote a report, whatever the script made of that.
 #
 #   scripts/sanitized.sh debug SCRIPT [OPTION...]   sheep, dog and sheepfs with ASan and UBSan
+#   scripts/sanitized.sh sheep SCRIPT [OPTION...]   only sheep with them
 #   scripts/sanitized.sh tsan SCRIPT [OPTION...]    sheep with TSan
 #
 # The other programs come from the build that SD_PRESET names.
@@ -9,8 +10,9 @@ set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 case ${2:+$1} in
-  debug) programs=(sheep dog sheepfs) ;;
-  tsan) programs=(sheep) ;;
+  debug) preset=debug programs=(sheep dog sheepfs) ;;
+  sheep) preset=debug programs=(sheep) ;;
+  tsan) preset=tsan programs=(sheep) ;;
   *) usage; exit 64 ;;
 esac
 need_binaries
@@ -19,8 +21,8 @@ trap 'rm -rf "$work"' EXIT
 mkdir "$work/bin" "$work/reports"
 ln -s "$SD_BIN"/* "$work/bin"
 for program in "${programs[@]}"; do
-  [[ -x $SD_ROOT/build/$1/bin/$program ]] || die "build it first: cmake --preset $1 && cmake --build --preset $1 --target ${programs[*]}"
-  ln -sf "$SD_ROOT/build/$1/bin/$program" "$work/bin"
+  [[ -x $SD_ROOT/build/$preset/bin/$program ]] || die "build it first: cmake --preset $preset && cmake --build --preset $preset --target ${programs[*]}"
+  ln -sf "$SD_ROOT/build/$preset/bin/$program" "$work/bin"
 done
 
 report=log_path=$work/reports/process

@@ -2,7 +2,7 @@
 import shlex
 from pathlib import Path
 
-# Inputs for each target in scripts/test.sh; a few seconds' worth.
+# Inputs for each target in CI; a few seconds' worth.
 DEFAULT_RUNS = 10_000
 RUNS = {"access_names": 300_000, "backup_files": 6000, "client_frame": 5000, "cluster_state": 40_000,
         "datagram": 30_000, "ec": 200_000, "extent_store": 300, "http_bodies": 50_000, "http_documents": 700,
@@ -33,6 +33,6 @@ def command(name: str, options: str, corpus: Path, crashes: Path) -> str:
 
 def fixed_run(name: str, factor: int) -> str:
     logs = Path("build/test-logs")
-    corpus = logs / "corpus" / name
+    corpus = logs / "corpus" / f"{name}-{factor}"
     options = f"-seed=1 -runs={factor * RUNS.get(name, DEFAULT_RUNS)}"
     return f"rm -rf {corpus} && {command(name, options, corpus, logs)}"

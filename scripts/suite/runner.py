@@ -2,6 +2,7 @@
 import enum
 import re
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,17 +26,28 @@ class Step:
     load: Load
     needs: tuple[str, ...] = ()  # earlier steps that must have passed
     timeout_s: float = 3600
+    budget_s: float = 0  # of CPU time with empty caches; table.py sets it
 
     @property
     def in_background(self) -> bool:
         return self.load in (Load.ONE_CPU, Load.ALL_CPUS)
 
 
-def select(steps: list[Step], pattern: str) -> list[Step]:
-    """The steps whose names match, and those that they need."""
-    wanted = {step.name for step in steps if re.search(pattern, step.name)}
-    if not wanted:
-        raise LookupError("no step matches; see --list")
+@dataclass(frozen=True)
+class Totals:
+    wall_s: float = 0
+    cpu_s: float = 0
+    passed: int = 0
+    failed: int = 0
+
+    def __add__(self, other: "Totals") -> "Totals":
+        return Totals(self.wall_s + other.wall_s, self.cpu_s + other.cpu_s, self.passed + other.passed,
+                      self.failed + other.failed)
+
+
+def with_needs(steps: list[Step], chosen: list[Step]) -> list[Step]:
+    """The chosen steps and those that they need, in the order of `steps`."""
+    wanted = {step.name for step in chosen}
     for step in reversed(steps):
         if step.name in wanted:
             wanted.update(step.needs)
@@ -43,19 +55,20 @@ def select(steps: list[Step], pattern: str) -> list[Step]:
 
 
 class Runner:
-    def __init__(self, logs: Path, cpus: int) -> None:
-        self.logs = logs
+    def __init__(self, logs: Path, cpus: int, on_end: Callable[[Step, bool, float], None]) -> None:
+        """`on_end` gets each step that has ended, whether it passed, and its CPU seconds."""
+        self.logs, self.on_end = logs, on_end
         # Background steps share one machine, and real programs another.
         self.share = {Load.ONE_CPU: 1 / cpus, Load.ALL_CPUS: 1.0,
                       Load.NODES: 0.5 / cpus, Load.BUSY_NODES: 1 / cpus, Load.ALONE: 1.0}
         self.running: dict[Step, Job] = {}
         self.succeeded: dict[str, bool] = {}
         self.failures: dict[str, Path] = {}
-        self.passed = self.failed = 0
+        self.totals = Totals()
 
-    def run(self, steps: list[Step]) -> int:
-        """Starts the steps in their order, as far as their needs allow. Returns the exit code."""
-        start, waiting = time.monotonic(), list(steps)
+    def run(self, steps: list[Step]) -> Totals:
+        """Starts the steps in their order, as far as their needs allow. The caller measures the wall-clock time."""
+        waiting = list(steps)
         exit_on_signals()
         try:
             while waiting or self.running:
@@ -69,11 +82,9 @@ class Runner:
             stop_all(list(self.running.values()))
         for name, log in self.failures.items():
             print(f"\n---- {name}: {log}\n{results.excerpt(log.read_text(errors='replace'))}")
-        print(f"{'in all':42} {time.monotonic() - start:5.0f} s")
         if self.failures:
             print("failed steps: " + "; ".join(self.failures))
-        print(f"\n{self.passed} passed, {self.failed} failed", flush=True)
-        return int(self.failed > 0)
+        return self.totals
 
     def start_ready(self, waiting: list[Step], in_background: bool) -> None:
         for step in list(waiting):
@@ -105,6 +116,7 @@ class Runner:
         elif stale := log.count("stale seed:"):
             verdict += f"; {stale} seeds are stale, and SD_REWRITE_GOLDEN=1 records new ones"
         self.succeeded[step.name] = code == 0 and not failed
-        self.passed += passed
-        self.failed += failed
-        print(f"{step.name:42} {time.monotonic() - job.start:5.0f} s {job.cpu_s:5.0f} s CPU   {verdict}", flush=True)
+        self.totals += Totals(cpu_s=job.cpu_s, passed=passed, failed=failed)
+        self.on_end(step, self.succeeded[step.name], job.cpu_s)
+        print(f"{step.name:42} {time.monotonic() - job.start:5.0f} s {job.cpu_s:5.0f} s CPU of {step.budget_s:<5.0f} "
+              f"{verdict}", flush=True)

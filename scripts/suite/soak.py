@@ -13,14 +13,17 @@ from pathlib import Path
 from shlex import quote
 
 import fuzzers
+import real_programs
 import results
+import simulations
 import steps
 from job import CANNOT_RUN_HERE, Job, exit_on_signals, stop_all
+from simulations import SERVICESIM, SIM
 
 ROUND_S, ROUND_TIMEOUT_S = 15, 1800
 MAX_FAILURES = 20  # a broken build must not fill the drive
 # Every seed draws its own features. Forcing some of these makes their rare combinations common.
-FEATURES = [words for _, words, _, _ in steps.FEATURES] + [
+FEATURES = [words for _, words, _ in simulations.FEATURES] + [
     "snapshots=1", "snapshots=1 chains=1", "trims=1", "moves=1", "extents=1", "holders=1", "io_limits=1", "keys=1",
     "operates=1", "checks=1", "cache_file=1", "baselines=1", "disks=2"]
 
@@ -39,22 +42,21 @@ def replay_each(program: str, pattern: str) -> str:
     return f'for file in "$saved"/{pattern}; do {program} "$file" || exit; done'
 
 
+def simulator(program: str, words: str = "") -> Callable[[int, Path], Round]:
+    return lambda seed, out: Round(f"{program} --soak {ROUND_S} --seed {seed} --out {quote(str(out))} {words}",
+                                   replay_each(f"{program} --replay", "*.txt"))
+
+
 def cluster(seed: int, directory: Path) -> Round:
     choices = random.Random(seed)
     while True:
         words = " ".join(choices.sample(FEATURES, choices.randrange(4))).split()
-        words.sort(key=lambda word: not word.startswith("faults="))
-        if b"contradictory" not in subprocess.run([steps.SIM, *words], capture_output=True, check=False).stderr:
-            return Round(f"{steps.SIM} --soak {ROUND_S} --seed {seed} --out {quote(str(directory))} {' '.join(words)}",
-                         replay_each(f"{steps.SIM} --replay", "*.txt"))
-
-
-def seeds(command: str, count: int) -> Callable[[int, Path], Round]:
-    return lambda seed, _: Round(f"{command} --seeds {seed}..{seed + count - 1}")
+        if b"contradictory" not in subprocess.run([SIM, *words], capture_output=True, check=False).stderr:
+            return simulator(SIM, " ".join(words))(seed, directory)
 
 
 def properties(seed: int, _: Path) -> Round:
-    return Round(f"for test in build/debug/bin/prop_*; do RC_PARAMS=seed={seed} $test || exit; done")
+    return Round(f"RC_PARAMS=seed={seed} build/sim/bin/prop_test")
 
 
 def fuzz(seed: int, directory: Path) -> Round:
@@ -65,19 +67,20 @@ def fuzz(seed: int, directory: Path) -> Round:
 
 
 def real_nodes(name: str, options: str) -> Callable[[int, Path], Round]:
-    return lambda seed, _: Round(f"SD_PRESET=sim {steps.script(name)} {options} --seed {seed % 10 ** 6}",
+    return lambda seed, _: Round(f"SD_PRESET=sim {real_programs.script(name)} {options} --seed {seed % 10 ** 6}",
                                  real_nodes=True)
 
 
 KINDS: dict[str, Kind] = {
     "cluster": (10, cluster),
-    "protection": (2, seeds(f"{steps.SIM} --protection", 30)),
-    "s3": (1, seeds(f"{steps.SERVICESIM} s3", 100)),
-    "nfs": (1, seeds(f"{steps.SERVICESIM} nfs", 100)),
+    "protection": (2, simulator(f"{SIM} --protection")),
+    "s3": (1, simulator(f"{SERVICESIM} s3")),
+    "nfs": (1, simulator(f"{SERVICESIM} nfs")),
     "fuzz": (4, fuzz),
     "properties": (0.5, properties),
     "chaos": (3, real_nodes("chaos", "--short")),
     "restarts": (1, real_nodes("restarts", "--restarts 1"))}
+BUILDS = {"fuzz": "build debug", "properties": "build sim, tests"}  # besides "build sim"
 
 
 def keep_failure(directory: Path, failed: Round, log: str) -> None:
@@ -139,8 +142,9 @@ def main(length: str, only: str, out: str, jobs: str) -> int:
         problem = f"--only takes {', '.join(KINDS)}" if parsed else "give a time such as 90s, 20m or 8h"
         print(f"soak.sh: {problem} (see --help)", file=sys.stderr)
         return 64
-    builds = ["build sim", "build debug"] if {"fuzz", "properties"} & set(names) else ["build sim"]
-    for step in steps.all_steps(int(jobs), long=False):
+    builds = {"build sim", *(BUILDS.get(name) for name in names)}
+    os.environ["SD_JOBS"] = jobs
+    for step in steps.builds():
         if step.name in builds and subprocess.run(step.command, shell=True, check=False).returncode != 0:
             return 1
     exit_on_signals()

@@ -18,22 +18,27 @@ for_quickstart=("${for_building[@]}" "$boost_library" qemu-utils e2fsprogs util-
 for_csi=(libgrpc++-dev libprotobuf-dev protobuf-compiler libmount-dev)
 for_packaging=("${for_building[@]}" "$boost_development" libdpdk-dev dpkg-dev file "${for_csi[@]}")
 for_image=(mmdebstrap umoci curl)
-for_tests=(
-  "${for_packaging[@]}"
-  # a second compiler, which also fuzzes; a faster linker; linters
-  clang-19 clang-format-19 libclang-rt-19-dev llvm-19 mold git ca-certificates clang-tidy-19 shellcheck flake8 mypy
-  perl libperl-critic-perl eslint node-typescript
+for_quick_tests=(
+  "${for_building[@]}" "$boost_development" mold git
   # test frameworks
-  libgtest-dev libgmock-dev librapidcheck-dev python3-pytest
-  # real clients to test with, servers to compare with, and what the scripts call
-  qemu-utils qemu-system-x86 e2fsprogs util-linux fuse3 dpdk fio nbd-client libnbd-bin python3 python3-libnbd nbdkit
-  libnfs-utils iproute2 iptables procps btrfs-progs xfsprogs kmod jq python3-grpcio python3-protobuf python3-yaml
-  awscli s3cmd rclone python3-boto3 python3-swiftclient curl openssl zstd xz-utils bzip2
+  libgtest-dev libgmock-dev librapidcheck-dev python3 python3-pytest python3-yaml
+  # real clients to test with, and what the scripts call
+  qemu-utils libnbd-bin python3-libnbd libnfs-utils fuse3 python3-boto3 python3-swiftclient
+  e2fsprogs util-linux iproute2 procps jq curl openssl xz-utils
+)
+for_tests=(
+  "${for_quick_tests[@]}" "${for_csi[@]}" dpkg-dev file
+  # a second compiler, which also fuzzes; linters
+  clang-19 clang-format-19 libclang-rt-19-dev llvm-19 ca-certificates clang-tidy-19 shellcheck flake8 mypy
+  perl libperl-critic-perl eslint node-typescript
+  # more clients, servers to compare with, and more of what the scripts call
+  qemu-system-x86 fio nbd-client nbdkit iptables btrfs-progs xfsprogs kmod python3-grpcio python3-protobuf
+  awscli s3cmd rclone zstd bzip2
   # checking packages and their units, systems to install them on; a browser for the monitor's page
   lintian man-db systemd python3-seccomp debootstrap 'chromium-headless-shell|chromium|chromium-browser'
 )
 for_guests=("${for_tests[@]}" seabios busybox-static cpio libvirt-{daemon,daemon-driver-qemu,clients})
-for_long_tests=("${for_guests[@]}" g++-aarch64-linux-gnu "${for_image[@]}" socat)
+for_long_tests=("${for_guests[@]}" libdpdk-dev dpdk g++-aarch64-linux-gnu "${for_image[@]}" socat)
 
 installed_packages() { dpkg-query -W -f '${Package} ${db:Status-Status}\n' | awk '$2 == "installed" { print $1 }'; }
 

@@ -27,7 +27,7 @@ class Host:
 
     def setup(self, *options, boost=("1.83",), installed="", plan=""):
         """Returns the result, and the packages that apt was asked to install."""
-        names = subprocess.check_output(["bash", "-c", 'source "$0"; echo "${for_tests[@]%%|*}"',
+        names = subprocess.check_output(["bash", "-c", 'source "$0"; echo "${for_long_tests[@]%%|*}"',
                                          ROOT / "scripts/toolchain/packages.sh"], text=True).split()
         offered = [name for name in names if "boost" not in name] + [f"libboost-context{each}-dev" for each in boost]
         files = {"offered": "\n".join(offered), "installed": installed, "plan": plan, "requested": ""}
@@ -75,3 +75,9 @@ def test_it_installs_qemu_where_there_is_none(host):
 def test_it_never_removes_or_replaces_qemu(host, plan):
     result, requested = host.setup(plan=plan)
     assert (result.returncode, requested) == (2, []) and plan.split()[1] in result.stderr
+
+
+def test_the_quick_tests_need_no_second_compiler_browser_or_dpdk(host):
+    _, requested = host.setup("--quick")
+    assert "libgtest-dev" in requested
+    assert not [name for name in requested if any(word in name for word in ("clang", "chromium", "dpdk", "grpc"))]

@@ -7,7 +7,6 @@ import pytest
 import results
 import runner
 import soak
-import steps
 from local_cluster import ROOT
 from runner import Load, Step
 
@@ -19,7 +18,8 @@ def in_tree(monkeypatch):
 
 
 def test_every_step_runs_once_and_every_failure_is_reported(tmp_path, capsys):
-    code = runner.Runner(tmp_path, 1).run([
+    ended = {}
+    totals = runner.Runner(tmp_path, 1, lambda step, passed, _: ended.update({step.name: passed})).run([
         Step("broken", f"echo run >>{tmp_path}/runs; echo FAIL first; exit 3", Load.ALL_CPUS),
         Step("dependent", f"echo run >>{tmp_path}/runs", Load.NODES, ("broken",)),
         Step("miscounted", "echo FAIL second; echo 2 passed, 1 failed", Load.ONE_CPU),
@@ -27,7 +27,8 @@ def test_every_step_runs_once_and_every_failure_is_reported(tmp_path, capsys):
         Step("skipped", "echo no device; exit 77", Load.ALONE),
         Step("good", "true", Load.ALONE)])
     output = capsys.readouterr().out
-    assert code == 1 and output.endswith("\n3 passed, 3 failed\n")
+    assert (totals.passed, totals.failed) == (3, 3)
+    assert ended == {"broken": False, "miscounted": False, "hung": False, "skipped": False, "good": True}
     assert (tmp_path / "runs").read_text() == "run\n"
     for expected in ("FAIL first", "FAIL second", "dependent +NOT RUN", "hung.*timeout", "skipped.*SKIPPED.*no device"):
         assert re.search(expected, output)
@@ -40,26 +41,6 @@ def test_every_step_runs_once_and_every_failure_is_reported(tmp_path, capsys):
     ("5 passed, 0 failed", 1, (5, 1))])
 def test_totals(log, code, expected):
     assert results.count(log, code) == expected
-
-
-@pytest.mark.parametrize("long", [False, True])
-def test_steps_have_their_own_names_and_need_only_earlier_ones(long):
-    earlier = set()
-    for step in steps.all_steps(2, long):
-        assert step.name not in earlier and earlier.issuperset(step.needs)
-        earlier.add(step.name)
-
-
-def test_every_script_is_run():
-    commands = " ".join(step.command for step in steps.all_steps(2, long=True))
-    scripts = list(ROOT.glob("scripts/tests/*/test-*"))
-    for script in scripts:
-        callers = [other for other in scripts if other != script and f"/{script.name}" in other.read_text()]
-        assert f"/{script.name}" in commands or callers, script
-
-
-def test_a_selection_includes_its_builds():
-    assert [step.name for step in runner.select(steps.all_steps(2, False), "^test-vdi$")] == ["build sim", "test-vdi"]
 
 
 def test_the_soak_keeps_only_failures_and_they_can_be_replayed(tmp_path):

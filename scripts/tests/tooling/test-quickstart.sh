@@ -2,17 +2,18 @@
 # Runs scripts/quickstart.sh from a clone on a minimal Debian, and prints its time, download size and installed size.
 # Fails if it installs more than 500 MB. Needs root and apt's mirror.
 #
-#   scripts/test-quickstart.sh [--debian 12|13] [--packages] [--system TARBALL] [--ccache] [--keep]
+#   scripts/test-quickstart.sh [--debian 12|13] [--packages | --tests] [--system TARBALL] [--ccache] [--keep]
 #     --debian N         the release; by default this system's
 #     --packages         then also build the packages there, and use them on a second minimal system
+#     --tests            run scripts/test.sh there instead
 #     --system TARBALL   reuse a pristine system (see scripts/toolchain/minimal-debian.sh)
 #     --ccache           compile with this machine's compiler cache and, so that it hits, this machine's headers.
 #                        Much faster, but the time is not a newcomer's, and a missing header goes unnoticed
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../lib.sh"
-debian='' packages=0 tarball='' use_ccache=0 limit_mb=500
-read_options '--debian=debian --packages!=packages --system=tarball --ccache!=use_ccache' "$@"
+debian='' packages=0 tests=0 tarball='' use_ccache=0 limit_mb=500
+read_options '--debian=debian --packages!=packages --tests!=tests --system=tarball --ccache!=use_ccache' "$@"
 (( EUID == 0 )) || not_here "only root can install a system"
 unshare --mount --pid --fork true || not_here "mount and process namespaces are not allowed"
 private_cluster test-quickstart
@@ -33,9 +34,10 @@ inside() {
   # shellcheck disable=SC2016
   unshare --mount --pid --fork --kill-child bash -c '
     system=$1; shift
-    mount -t proc proc "$system/proc" && mount -t devpts devpts "$system/dev/pts" || exit 1
-    while [[ $1 != -- ]]; do mkdir -p "$system$2" && mount --bind "$1" "$system$2" && shift 2 || exit 1; done
-    exec chroot "$system" env -i -C /root/sheepdog PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root "${@:2}"' \
+    mount --bind "$system" "$system" && mount -t proc proc "$system/proc" && mount -t devpts devpts "$system/dev/pts" || exit 1
+    while [[ $1 != -- ]]; do mkdir -p "$system$2" && mount --rbind "$1" "$system$2" && shift 2 || exit 1; done
+    cd "$system" && /sbin/pivot_root . . && umount -l . || exit 1  # a plain chroot may not make namespaces
+    exec env -i -C /root/sheepdog PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root "${@:2}"' \
     - "$system" "${shared[@]}" -- SD_JOBS="$SD_JOBS" SD_SHEEP_ARGS="$SD_SHEEP_ARGS" "$@" </dev/null >>"$log" 2>&1 ||
     { tail -n 30 "$log"; return 1; }
 }
@@ -59,6 +61,14 @@ run_quietly create_system
 (( code != 77 )) || not_here "$output"
 (( code == 0 )) || die "cannot create a minimal system: $output"
 check "the tree is cloned into a minimal Debian $(<"$system/etc/debian_version")" copy_tree || exit 1
+
+if (( tests )); then
+  shared=(/dev /dev /sys /sys)
+  check "scripts/test.sh passes" inside scripts/test.sh
+  grep -E 'SKIPPED|FAILED|CPU minutes|^[0-9]+ passed' "$log"
+  summary
+  exit
+fi
 
 before_kib=$(packages_kib) begin=$SECONDS
 if (( use_ccache )); then

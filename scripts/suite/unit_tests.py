@@ -1,0 +1,74 @@
+"""The steps that run the GoogleTest programs."""
+import shlex
+from collections.abc import Iterator
+
+from runner import Load, Step
+
+PROGRAMS = ("core_base core_cluster core_store core_node core_host sim sim_protection prop servicesim "
+            "runtime_node runtime_backup runtime_catalog").split()
+SANITIZED_IN_CI = [name for name in PROGRAMS if name.startswith(("core_", "runtime_node"))]
+TSAN_PROGRAMS = ("core_base", "runtime_node")
+
+
+def starting_with(names: str) -> str:
+    """A pattern for ctest that matches the tests whose suite and name begin with one of these."""
+    return "/(" + "|".join(name.replace(".", r"\.") for name in names.split()) + ")"
+
+
+# These take seconds each, so they are not part of their program's step.
+SLOW = starting_with("""
+    AddedNode. AimedFaults. ColdStart. DailySnapshots. DataPlaneChaos. Datagrams. Evil.OneLiar FairShares.
+    Flush.DoesNotSucceed LostBlock.Stays LostIndex.IsRebuiltOver PlantedBugs. Pools.ANodeIsSlow Ranges.Garbage Scale.
+    TrimmedObject.LeavesNoEntry Words.SwitchEvery
+    AnyStoreCrash. ExtentAgeing. ExtentCounts. ExtentGrowth. StoreCrash. Conversion.KeepsWhat RaftChaos.
+    RaftBugDeathTest.
+    ArchiveChains. ArchiveHistory. BackupChain. BucketArchive.ALostReply DamagedBucket. PatchChains. Patches.Mix
+    Catalog.Loses CatalogCost. CatalogPower. Rescue.AKilled Vfs.ASecond""")
+# Of those, these take ten seconds or more. None of them plants a bug.
+SLOWEST = starting_with("""
+    ColdStart.OfAnyMajority FairShares.BesideSmallWrites Scale.AnIdleVdi Scale.FiftyNodes Scale.TwoHundred
+    ExtentCounts.SmallWritesOver100GB ExtentGrowth.ACrashAtAnyStep RaftChaos.five CatalogPower.MayFailAtEverySyncOfThree
+    """)
+# Sanitizers make these take many seconds.
+SLOW_SANITIZED = starting_with("""
+    Format. Layering. Messages. SimBugs. Tidiness. RecentWrites.NothingIs Datagram.StreamsArrive LinksChaos.
+    CrowdedServiceTest. TrashCan.Random LeadershipChaos. ExtentRoomyStore. StoreFull.
+    Node.StopsWhenever Node.KeepsNoConnection ReconnectingClient.Every MirrorRoles.ASecondary CatalogSpace. Salvage.
+    Datagram.SessionsThat Raft.proposals_are RaftMessage.rubbish ServiceTest.BytesMay Weights. WritableSpace.
+    FullDisk. LatencyWatch. VolumeSweep.OfAnIdle VolumeSweep.PassesOver WorkingSet. AnyStore.WholeObjects
+    ExtentSpace.Overwrites FileStore.RandomRot FreshWrites. ListedVersions. StoreLoops.""")
+
+
+def ctest(preset: str, include: str, exclude: str = "^$", jobs: str = "1") -> str:
+    return (f"RC_PARAMS=seed=1 ctest --test-dir build/{preset} -j {jobs} --output-on-failure --timeout 3000 "
+            f"--no-tests=error -R {shlex.quote(include)} -E {shlex.quote(exclude)}")
+
+
+def load_of(program: str) -> Load:
+    return Load.BUSY_NODES if program.startswith("runtime_") else Load.ONE_CPU  # they have sockets, threads and clocks
+
+
+def prefix(*programs: str) -> str:
+    return f"^({'|'.join(programs)})/"
+
+
+def all_steps() -> Iterator[Step]:
+    built = ("build sim, tests",)
+    for name in PROGRAMS:
+        yield Step(f"unit tests {name}", ctest("sim", prefix(name), SLOW), load_of(name), built)
+    yield Step("unit tests are listed", f"ctest --test-dir build/sim -N -E {shlex.quote(prefix(*PROGRAMS))} | "
+               "tee /dev/stderr | grep -x 'Total Tests: 0'", Load.ONE_CPU, built)
+    yield Step("unit tests, slow", ctest("sim", SLOW, SLOWEST, jobs="$SD_JOBS"), Load.ALL_CPUS, built)
+    yield Step("unit tests, slowest", ctest("sim", SLOWEST, jobs="$SD_JOBS"), Load.ALL_CPUS, built)
+    yield Step("sim, hundreds of failures", "build/sim/bin/sim_test --gtest_also_run_disabled_tests "
+               "--gtest_filter='*FiftyNodesOutlast*'", Load.ONE_CPU, built)
+
+    slow = f"{SLOW}|{SLOW_SANITIZED}"
+    for name in SANITIZED_IN_CI:
+        yield Step(f"unit tests debug, {name}", ctest("debug", prefix(name), slow), load_of(name), ("build debug",))
+    others = prefix(*(name for name in PROGRAMS if name not in SANITIZED_IN_CI))
+    yield Step("unit tests debug, the rest", ctest("debug", f"{others}|{slow}", jobs="$SD_JOBS"), Load.ALL_CPUS,
+               ("build debug, the rest",))
+    yield Step("unit tests release", ctest("release", ".", jobs="$SD_JOBS"), Load.ALONE, ("build release, tests",))
+    for name in TSAN_PROGRAMS:
+        yield Step(f"tsan {name}_test", f"setarch -R build/tsan/bin/{name}_test", Load.BUSY_NODES, ("build tsan",))
