@@ -7,7 +7,7 @@
 #     --packages         then also build the packages there, and use them on a second minimal system
 #     --tests            run scripts/test.sh there instead
 #     --system TARBALL   reuse a pristine system (see scripts/toolchain/minimal-debian.sh)
-#     --ccache           compile with this machine's compiler cache and, so that it hits, this machine's headers.
+#     --ccache           compile with this machine's compiler cache and, except with --tests, this machine's headers.
 #                        Much faster, but the time is not a newcomer's, and a missing header goes unnoticed
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
@@ -62,9 +62,13 @@ run_quietly create_system
 (( code == 0 )) || die "cannot create a minimal system: $output"
 check "the tree is cloned into a minimal Debian $(<"$system/etc/debian_version")" copy_tree || exit 1
 
+# The locale is part of the cache's keys. With its default size limit, ccache would evict this machine's entries.
+mapfile -t cache_settings < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)='; echo CCACHE_MAXSIZE=0)
+
 if (( tests )); then
   shared=(/dev /dev /sys /sys)
-  check "scripts/test.sh passes" inside scripts/test.sh
+  if (( use_ccache )); then shared+=("$(ccache -k cache_dir)" /root/.cache/ccache); else cache_settings=(); fi
+  check "scripts/test.sh passes" inside "${cache_settings[@]}" scripts/test.sh
   grep -E 'SKIPPED|FAILED|CPU minutes|^[0-9]+ passed' "$log"
   summary
   exit
@@ -75,9 +79,7 @@ if (( use_ccache )); then
   check "the minimal set is installed" inside scripts/setup.sh --minimal || exit 1
   measure
   shared=("$(ccache -k cache_dir)" /root/.cache/ccache /usr/include /usr/include)
-  # The locale is part of the cache's keys. With its default size limit, ccache would evict this machine's entries.
-  mapfile -t locale < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)=')
-  check "the quickstart succeeds" inside "${locale[@]}" CCACHE_MAXSIZE=0 scripts/quickstart.sh || exit 1
+  check "the quickstart succeeds" inside "${cache_settings[@]}" scripts/quickstart.sh || exit 1
 else
   check "the quickstart succeeds" inside bash -c 'TIMEFORMAT="CPU: %0U s user, %0S s system"; time scripts/quickstart.sh' || exit 1
   step "$(grep ^CPU: "$log")"
