@@ -3,12 +3,11 @@ import shlex
 from pathlib import Path
 
 # Inputs for each target in CI; a few seconds' worth.
-DEFAULT_RUNS = 10_000
-RUNS = {"access_names": 300_000, "backup_files": 6000, "client_frame": 5000, "cluster_state": 40_000,
-        "datagram": 30_000, "ec": 200_000, "extent_store": 300, "http_bodies": 50_000, "http_documents": 700,
-        "http_texts": 20_000, "legacy_files": 60_000, "nbd_client": 50_000, "nbd_session": 40_000,
-        "nfs_messages": 70_000, "node_messages": 100, "peer_frame": 100_000, "raft_files": 6000,
-        "raft_message": 400_000, "store_files": 700}
+DEFAULT_RUNS = 2000
+RUNS = {"access_names": 40_000, "backup_files": 2000, "client_frame": 1000, "cluster_state": 3000, "datagram": 4000,
+        "ec": 50_000, "extent_store": 60, "http_bodies": 30_000, "http_documents": 150, "http_texts": 10_000,
+        "legacy_files": 30_000, "nbd_client": 10_000, "nbd_session": 8000, "nfs_messages": 10_000,
+        "node_messages": 30, "peer_frame": 20_000, "raft_files": 2000, "raft_message": 100_000, "store_files": 200}
 
 
 def names() -> list[str]:

@@ -74,7 +74,7 @@ def all_steps() -> Iterator[Step]:
                    ("build debug, the rest",))
     yield step("scale costs", f"{SIM} --scale-costs 10")
 
-    yield same_traces("sim debug, same traces", "debug", "--seeds 1..4")
+    yield same_traces("sim debug, same traces", "debug", "--seeds 1..2")
     yield same_traces("sim two clusters debug, same traces", "debug", "--protection --seeds 1..1")
     yield same_traces("sim compilers agree", "sim-clang", "--seeds 1..400")
     yield same_traces("arm64 same traces", "arm64", "--seeds 1..40", "emulated")

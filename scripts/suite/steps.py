@@ -41,7 +41,7 @@ def checks_of_the_source() -> Iterator[Step]:
         yield Step(name, f"scripts/lint/lint.py --jobs $SD_JOBS --build build/sim {option}", Load.ALL_CPUS,
                    ("build sim, the rest",))
     for name in fuzzers.names():
-        for suffix, factor in (("", 1), (", longer", 20)):
+        for suffix, factor in (("", 1), (", longer", 30)):
             yield Step(f"fuzz run {name}{suffix}", fuzzers.fixed_run(name, factor), Load.ONE_CPU, ("build debug",))
 
 
