@@ -2,7 +2,7 @@
 # The tests, from nothing: installs packages, builds once, and runs unit, property and scenario tests, the simulators, and
 # each program and protocol on real nodes. Its inputs are fixed; scripts/soak.sh runs new ones.
 #
-#   scripts/test.sh                 that, in about twenty minutes on two cores
+#   scripts/test.sh                 the tier "test", with a budget of 40 CPU minutes cold and 15 warm
 #   scripts/test.sh --ci            what .ci/run adds: linters, sanitizers, fuzzers and more tests of real programs
 #   scripts/test.sh --long          every step that has not passed on this tree yet. It takes hours, and can be stopped
 #                                   and continued: the release build, TSan, arm64, guests, upgrades, fresh systems

@@ -77,7 +77,7 @@ std::vector<Leadership::Silent> Leadership::silent(Time now, const cluster::Stat
     any_gone = any_gone || gone;
     if (gone || now >= due_at)
       found.push_back({id, member.incarnation, gone});
-    else if (!SD_BUG(remove_early))  // its patience would make every member seem due soon
+    else if (!SD_BUG(remove_early))  // its short timeout would make every member seem due soon
       others_soon = others_soon || (now + timing_.lease / 4 >= due_at && !SD_BUG(remove_one_by_one));
   }
   if (found.empty() || (others_soon && !any_gone)) return {};

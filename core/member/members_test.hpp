@@ -92,12 +92,12 @@ class Members {
     request.oid = oid;
     members_.at(id)->replica->on_request(now_, asking, std::move(request), true, members_.at(id)->fx);
   }
-  // `patience`: so many times half a second.
-  ObjectReply ask(NodeId id, ObjectRequest request, int patience = 20) {
+  // Waits for the reply for at most `max_ticks` ticks of half a second.
+  ObjectReply ask(NodeId id, ObjectRequest request, int max_ticks = 20) {
     request.id = 7;
     send(id, std::move(request));
     std::optional<ObjectReply> answer;
-    for (int ticks = 0; !answer && ticks < patience;) {
+    for (int ticks = 0; !answer && ticks < max_ticks;) {
       bool moved = false;
       for (auto& [self, member] : members_) moved = settle(self, *member, answer) || moved;
       if (moved) continue;
