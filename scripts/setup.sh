@@ -3,13 +3,14 @@
 # run again: when nothing is missing it returns at once and touches neither network nor package database. It uses the
 # QEMU that the host has, and never removes or replaces it.
 #
-#   scripts/setup.sh              everything that .ci/run needs (as root, or with sudo)
+#   scripts/setup.sh              the test tools and DPDK (as root, or with sudo)
+#   scripts/setup.sh --ci         only what .ci/run needs
 #   scripts/setup.sh --quick      only what scripts/test.sh needs
 #   scripts/setup.sh --minimal    only what building the programs and scripts/quickstart.sh need: no tests, no DPDK
 #   scripts/setup.sh --packaging  only what scripts/package.sh needs
 #   scripts/setup.sh --image      only what scripts/image.sh needs besides
 #   scripts/setup.sh --vm         everything, and the virtual machines of scripts/test.sh --long
-#   scripts/setup.sh --long       everything that scripts/test.sh --long needs: also DPDK and a cross compiler
+#   scripts/setup.sh --long       everything that scripts/test.sh --long needs: also a cross compiler for arm64
 #   scripts/setup.sh --check      with any of these: only list what is missing; exit 1 if anything is
 set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
@@ -21,6 +22,7 @@ for option in "$@"; do
   case $option in
     --check) check=1 ;;
     --minimal) packages=("${for_quickstart[@]}") unpack_boost=1 ;;
+    --ci) packages=("${for_ci[@]}") ;;
     --quick) packages=("${for_quick_tests[@]}") ;;
     --packaging) packages=("${for_packaging[@]}") ;;
     --image) packages=("${for_image[@]}") ;;

@@ -20,13 +20,12 @@ while (( $# )); do
   case $1 in
     --only) options+=("--only=${2:?--only needs a pattern}"); shift ;;
     --list | --pending) options+=("$1") list=1 ;;
-    --ci) options+=("$1") setup=() ;;
-    --long) options+=("$1") setup=("$1") ;;
+    --ci | --long) options+=("$1") setup=("$1") ;;
     *) usage; [[ $1 == -h || $1 == --help ]] && exit 0; exit 64 ;;
   esac
   shift
 done
-[[ ${options[*]} != *--only=* || ${setup[*]} != --quick ]] || setup=()  # the pattern may match steps of CI
+[[ ${options[*]} != *--only=* || ${setup[*]} != --quick ]] || setup=(--ci)  # the pattern may match steps of CI
 
 cd "$SD_ROOT" || exit 1
 if (( ! list )); then

@@ -26,7 +26,7 @@ for_quick_tests=(
   qemu-utils libnbd-bin python3-libnbd libnfs-utils fuse3 python3-boto3 python3-swiftclient
   e2fsprogs util-linux iproute2 procps jq curl openssl xz-utils
 )
-for_tests=(
+for_ci=(
   "${for_quick_tests[@]}" "${for_csi[@]}" dpkg-dev file
   # a second compiler, which also fuzzes; linters
   clang-19 clang-format-19 libclang-rt-19-dev llvm-19 ca-certificates clang-tidy-19 shellcheck flake8 mypy
@@ -37,8 +37,9 @@ for_tests=(
   # checking packages and their units, systems to install them on; a browser for the monitor's page
   lintian man-db systemd python3-seccomp debootstrap 'chromium-headless-shell|chromium|chromium-browser'
 )
+for_tests=("${for_ci[@]}" libdpdk-dev dpdk)
 for_guests=("${for_tests[@]}" seabios busybox-static cpio libvirt-{daemon,daemon-driver-qemu,clients})
-for_long_tests=("${for_guests[@]}" libdpdk-dev dpdk g++-aarch64-linux-gnu "${for_image[@]}" socat)
+for_long_tests=("${for_guests[@]}" g++-aarch64-linux-gnu "${for_image[@]}" socat)
 
 installed_packages() { dpkg-query -W -f '${Package} ${db:Status-Status}\n' | awk '$2 == "installed" { print $1 }'; }
 

@@ -81,3 +81,7 @@ def test_the_quick_tests_need_no_second_compiler_browser_or_dpdk(host):
     _, requested = host.setup("--quick")
     assert "libgtest-dev" in requested
     assert not [name for name in requested if any(word in name for word in ("clang", "chromium", "dpdk", "grpc"))]
+
+
+def test_without_options_it_installs_dpdk_as_releases_did(host):
+    assert "libdpdk-dev" in host.setup()[1] and "libdpdk-dev" not in host.setup("--ci")[1]
