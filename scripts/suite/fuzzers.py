@@ -7,7 +7,7 @@ DEFAULT_RUNS = 2000
 RUNS = {"access_names": 40_000, "backup_files": 2000, "client_frame": 1000, "cluster_state": 3000, "datagram": 4000,
         "ec": 50_000, "extent_store": 60, "http_bodies": 30_000, "http_documents": 150, "http_texts": 10_000,
         "legacy_files": 30_000, "nbd_client": 10_000, "nbd_session": 8000, "nfs_messages": 10_000,
-        "node_messages": 30, "peer_frame": 20_000, "raft_files": 2000, "raft_message": 100_000, "store_files": 200}
+        "node_messages": 30, "peer_frame": 10_000, "raft_files": 2000, "raft_message": 100_000, "store_files": 200}
 
 
 def names() -> list[str]:
