@@ -122,14 +122,14 @@ replies() { local n=0; { read -r n _ <"$work/load.progress"; } 2>/dev/null; echo
 replies_exceed() { (( $(replies) > $1 )); }
 load_progresses() { eventually replies_exceed $(( $(replies) + $1 )); }
 end_oracle() { touch "$work/load.stop"; wait "$load" || { cat "$work/load.log"; return 1; }; }
-# The throttle makes the move last long enough, and its progress after the kill proves that it had not finished.
+# The throttle makes the move last long enough, and a second look after the kill proves that it had not finished.
 move_and_kill() {  # POOL NODE
   local midway='.[0] | .moving_to != null and .changing.moved > 0 and .changing.moved < .changing.objects' mover
   d vdi move busy "n$2" && d node recovery set-throttle --busy 1M --idle 1M || return 1
   d vdi move busy --pool "$1" &
   mover=$!
   eventually holds "$midway" vdi list busy && kill_node "$2" || return 1
-  d node recovery set-throttle --busy 16M --idle 16M && eventually holds "$midway" vdi list busy || return 1
+  eventually holds "$midway" vdi list busy && d node recovery set-throttle --busy 16M --idle 16M || return 1
   load_progresses 50 && d node recovery set-throttle --busy none --idle none && wait $mover &&
     start_node "$2" && healthy
 }
