@@ -10,33 +10,38 @@ SANITIZED_IN_CI = [name for name in PROGRAMS if name.startswith(("core_", "runti
 TSAN_PROGRAMS = ("core_base", "runtime_node")
 
 
-def starting_with(names: str) -> str:
+def starting_with(names: list[str]) -> str:
     """A pattern for ctest that matches the tests whose suite and name begin with one of these."""
-    return "/(" + "|".join(name.replace(".", r"\.") for name in names.split()) + ")"
+    return "/(" + "|".join(name.replace(".", r"\.") for name in names) + ")"
+
+
+def gtest_without(names: list[str]) -> str:
+    """An option for a test program that leaves the same tests out."""
+    return shlex.quote("--gtest_filter=-" + ":".join(f"{name}*:*/{name}*" for name in names))
 
 
 # These take seconds each, so they are not part of their program's step.
-SLOW = starting_with("""
+SLOW = """
     AddedNode. AimedFaults. ColdStart. DailySnapshots. DataPlaneChaos. Datagrams. Evil.OneLiar FairShares.
     Flush.DoesNotSucceed LostBlock.Stays LostIndex.IsRebuiltOver PlantedBugs. Pools.ANodeIsSlow Ranges.Garbage Scale.
     TrimmedObject.LeavesNoEntry Words.SwitchEvery
     AnyStoreCrash. ExtentAgeing. ExtentCounts. ExtentGrowth. StoreCrash. Conversion.KeepsWhat RaftChaos.
     RaftBugDeathTest.
     ArchiveChains. ArchiveHistory. BackupChain. BucketArchive.ALostReply DamagedBucket. PatchChains. Patches.Mix
-    Catalog.Loses CatalogCost. CatalogPower. Rescue.AKilled Vfs.ASecond""")
+    Catalog.Loses CatalogCost. CatalogPower. Rescue.AKilled Vfs.ASecond""".split()
 # Of those, these take ten seconds or more. None of them plants a bug.
-SLOWEST = starting_with("""
+SLOWEST = """
     ColdStart.OfAnyMajority FairShares.BesideSmallWrites Scale.AnIdleVdi Scale.FiftyNodes Scale.TwoHundred
     ExtentCounts.SmallWritesOver100GB ExtentGrowth.ACrashAtAnyStep RaftChaos.five CatalogPower.MayFailAtEverySyncOfThree
-    """)
+    """.split()
 # Sanitizers make these take many seconds.
-SLOW_SANITIZED = starting_with("""
+SLOW_SANITIZED = """
     Format. Layering. Messages. SimBugs. Tidiness. RecentWrites.NothingIs Datagram.StreamsArrive LinksChaos.
     CrowdedServiceTest. TrashCan.Random LeadershipChaos. ExtentRoomyStore. StoreFull.
     Node.StopsWhenever Node.KeepsNoConnection ReconnectingClient.Every MirrorRoles.ASecondary CatalogSpace. Salvage.
     Datagram.SessionsThat Raft.proposals_are RaftMessage.rubbish ServiceTest.BytesMay Weights. WritableSpace.
     FullDisk. LatencyWatch. VolumeSweep.OfAnIdle VolumeSweep.PassesOver WorkingSet. AnyStore.WholeObjects
-    ExtentSpace.Overwrites FileStore.RandomRot FreshWrites. ListedVersions. StoreLoops.""")
+    ExtentSpace.Overwrites FileStore.RandomRot FreshWrites. ListedVersions. StoreLoops.""".split()
 
 
 def ctest(preset: str, include: str, exclude: str = "^$", jobs: str = "1") -> str:
@@ -54,20 +59,23 @@ def prefix(*programs: str) -> str:
 
 def all_steps() -> Iterator[Step]:
     built = ("build sim, tests",)
+    slow, slowest = starting_with(SLOW), starting_with(SLOWEST)
     for name in PROGRAMS:
-        yield Step(f"unit tests {name}", ctest("sim", prefix(name), SLOW), load_of(name), built)
+        yield Step(f"unit tests {name}", ctest("sim", prefix(name), slow), load_of(name), built)
     yield Step("unit tests are listed", f"ctest --test-dir build/sim -N -E {shlex.quote(prefix(*PROGRAMS))} | "
                "tee /dev/stderr | grep -x 'Total Tests: 0'", Load.ONE_CPU, built)
-    yield Step("unit tests, slow", ctest("sim", SLOW, SLOWEST, jobs="$SD_JOBS"), Load.ALL_CPUS, built)
-    yield Step("unit tests, slowest", ctest("sim", SLOWEST, jobs="$SD_JOBS"), Load.ALL_CPUS, built)
+    yield Step("unit tests, slow", ctest("sim", slow, slowest, jobs="$SD_JOBS"), Load.ALL_CPUS, built)
+    yield Step("unit tests, slowest", ctest("sim", slowest, jobs="$SD_JOBS"), Load.ALL_CPUS, built)
     yield Step("sim, hundreds of failures", "build/sim/bin/sim_test --gtest_also_run_disabled_tests "
                "--gtest_filter='*FiftyNodesOutlast*'", Load.ONE_CPU, built)
 
-    slow = f"{SLOW}|{SLOW_SANITIZED}"
+    # One process for each program: with sanitizers, starting one takes longer than most tests.
     for name in SANITIZED_IN_CI:
-        yield Step(f"unit tests debug, {name}", ctest("debug", prefix(name), slow), load_of(name), ("build debug",))
+        yield Step(f"unit tests debug, {name}", f"build/debug/bin/{name}_test {gtest_without(SLOW + SLOW_SANITIZED)}",
+                   load_of(name), ("build debug",))
     others = prefix(*(name for name in PROGRAMS if name not in SANITIZED_IN_CI))
-    yield Step("unit tests debug, the rest", ctest("debug", f"{others}|{slow}", jobs="$SD_JOBS"), Load.ALL_CPUS,
+    rest = f"{others}|{starting_with(SLOW + SLOW_SANITIZED)}"
+    yield Step("unit tests debug, the rest", ctest("debug", rest, jobs="$SD_JOBS"), Load.ALL_CPUS,
                ("build debug, the rest",))
     yield Step("unit tests release", ctest("release", ".", jobs="$SD_JOBS"), Load.ALONE, ("build release, tests",))
     for name in TSAN_PROGRAMS:
