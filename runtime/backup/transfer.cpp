@@ -9,7 +9,7 @@
 namespace sd::backup {
 
 namespace {
-constexpr std::uint64_t object = limits::object_size, block = limits::block_size;
+constexpr std::uint64_t block = limits::block_size;
 constexpr std::uint32_t mapped_at_once = client::max_mapped_objects;
 constexpr unsigned empty_pages_before_survey = 16;  // 4 TiB
 }  // namespace
@@ -39,7 +39,10 @@ Workers::Workers(const Context& context) {
 // --- Reading
 
 Contents::Contents(const Context& context, std::string disk, std::uint64_t size)
-    : context_(context), disk_(std::move(disk)), objects_((size + object - 1) / object), client_(context.connect()) {}
+    : context_(context),
+      disk_(std::move(disk)),
+      objects_((size + limits::object_size - 1) / limits::object_size),
+      client_(context.connect()) {}
 
 void Contents::load(std::uint64_t first) {
   stop_if_interrupted();
@@ -125,10 +128,10 @@ std::string read_around(VdiClient& client, const std::string& disk, std::uint64_
 
 void DiskReader::ask_ahead() {
   while (at_ < end_ && asked_.size() < Workers::count) {
-    const std::uint64_t data = contents_.next_data(at_ / object);
+    const std::uint64_t data = contents_.next_data(at_ / limits::object_size);
     Piece piece{at_, step(at_, end_), {}};
-    if (data != at_ / object) {
-      piece.length = (data == Contents::none ? end_ : data * object) - at_;
+    if (data != at_ / limits::object_size) {
+      piece.length = (data == Contents::none ? end_ : data * limits::object_size) - at_;
       at_ += piece.length;
       std::promise<Piece> known;
       known.set_value(std::move(piece));

@@ -120,9 +120,9 @@ CredentialValues credential_values(const std::string& text, const std::string& o
   std::erase_if(lines, [](std::string_view line) { return http::trim(line).empty() || http::trim(line)[0] == '#'; });
   CredentialValues values;
   if (std::ranges::any_of(lines, [](std::string_view line) { return http::trim(line).starts_with('{'); })) {
-    const auto json = http::parse_json(text, max_credentials_bytes, http::DuplicateKeys::refuse);
-    if (!json) refuse_credentials(origin, "the JSON is invalid");
-    add_json_credentials(values, *json);
+    const auto parsed = http::parse_json(text, max_credentials_bytes, http::DuplicateKeys::refuse);
+    if (!parsed) refuse_credentials(origin, "the JSON is invalid");
+    add_json_credentials(values, *parsed);
     return values;
   }
   values = csv_credentials(lines);

@@ -275,13 +275,13 @@ void S3::complete_upload() {
   const auto claims = s3::parse_complete(document_);
   if (!claims) throw claims.error();
   const auto id = parse_version(query_.get("uploadId"));
-  struct State {
+  struct Progress {
     std::optional<Upload> upload;
     std::vector<Part> parts;
     std::optional<Object> done;  // by a request like this one, whose answer was lost
   };
-  const State state = store_->run(exchange_, [&](catalog::Database& db) {
-    State s;
+  const Progress state = store_->run(exchange_, [&](catalog::Database& db) {
+    Progress s;
     if (!id) return s;
     s.upload = store::find_upload(db, bucket.id, key_, *id);
     if (s.upload)

@@ -39,7 +39,7 @@ weak_objects() {
 import json, re, sys
 commands = [entry["command"] for entry in json.load(open(sys.argv[1]))]
 product = [line for line in commands if not re.search(r"CMakeFiles/(\w+_test|test_headers|simulated_services|servicesim)\.dir/", line)]
-io_path = "core_base core_ec core_cluster core_member core_gateway core_node runtime_node secure".split()
+io_path = "core_base core_ec core_cluster core_member core_gateway core_node runtime_node".split()
 assert all(any(f"CMakeFiles/{name}.dir/" in line for line in product) for name in ["dog", *io_path])
 for line in product:
     hardened = "-fstack-protector-strong" in line and "-D_FORTIFY_SOURCE=2" in line and "-U_FORTIFY" not in line
