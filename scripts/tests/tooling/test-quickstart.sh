@@ -7,8 +7,8 @@
 #     --packages         then also build the packages there, and use them on a second minimal system
 #     --tests            run scripts/test.sh there instead
 #     --system TARBALL   reuse a pristine system (see scripts/toolchain/minimal-debian.sh)
-#     --ccache           compile with this machine's compiler cache and, except with --tests, this machine's headers.
-#                        Much faster, but the time is not a newcomer's, and a missing header goes unnoticed
+#     --ccache           compile with this machine's compiler cache, and its versions of the installed headers.
+#                        Much faster, but the time is not a newcomer's. Needs the same Debian release
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../lib.sh"
@@ -62,12 +62,24 @@ run_quietly create_system
 (( code == 0 )) || die "cannot create a minimal system: $output"
 check "the tree is cloned into a minimal Debian $(<"$system/etc/debian_version")" copy_tree || exit 1
 
-# The locale is part of the cache's keys. With its default size limit, ccache would evict this machine's entries.
-mapfile -t cache_settings < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)='; echo CCACHE_MAXSIZE=0)
+# A point release changes a few headers, after which nothing would hit the cache.
+cache_settings=()
+share_cache() {
+  local package header
+  for package in $(dpkg-query --admindir="$system/var/lib/dpkg" -W -f '${Package}\n' '*-dev'); do
+    dpkg -L "$package:$(dpkg --print-architecture)" 2>/dev/null | grep ^/usr/include/ || true
+  done | while IFS= read -r header; do [[ ! -f $header || -L $header ]] || printf '%s\0' "$header"; done |
+    xargs -0 cp --parents --preserve=timestamps -t "$system" || return 1
+  shared+=("$(ccache -k cache_dir)" /root/.cache/ccache)
+  # The locale is part of the cache's keys. With its default size limit, ccache would evict this machine's entries.
+  mapfile -t cache_settings < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)='; echo CCACHE_MAXSIZE=0)
+}
 
 if (( tests )); then
   shared=(/dev /dev /sys /sys)
-  if (( use_ccache )); then shared+=("$(ccache -k cache_dir)" /root/.cache/ccache); else cache_settings=(); fi
+  if (( use_ccache )); then
+    check "the tests' packages are installed" inside scripts/setup.sh --quick && share_cache || exit 1
+  fi
   check "scripts/test.sh passes" inside "${cache_settings[@]}" scripts/test.sh
   grep -E 'SKIPPED|FAILED|CPU minutes|^[0-9]+ passed' "$log"
   summary
@@ -78,7 +90,7 @@ before_kib=$(packages_kib) begin=$SECONDS
 if (( use_ccache )); then
   check "the minimal set is installed" inside scripts/setup.sh --minimal || exit 1
   measure
-  shared=("$(ccache -k cache_dir)" /root/.cache/ccache /usr/include /usr/include)
+  share_cache || exit 1
   check "the quickstart succeeds" inside "${cache_settings[@]}" scripts/quickstart.sh || exit 1
 else
   check "the quickstart succeeds" inside bash -c 'TIMEFORMAT="CPU: %0U s user, %0S s system"; time scripts/quickstart.sh' || exit 1
