@@ -73,7 +73,7 @@ def work(method, size, count, first, step, results):
     for c in pool:
         c.send(heads[at % len(heads)], body)
         at += 1
-    while time.monotonic() < begin + seconds:
+    while time.monotonic() < begin + seconds or at < len(heads):  # a GET needs each key stored
         for c in pool:
             c.receive()
             done += 1
