@@ -8,7 +8,7 @@
 #     --tests            run scripts/test.sh there instead
 #     --system TARBALL   reuse a pristine system (see scripts/toolchain/minimal-debian.sh)
 #     --ccache           compile with this machine's compiler cache, and its versions of the installed headers.
-#                        Much faster, but the time is not a newcomer's. Needs the same Debian release
+#                        Much faster, but the time is not a newcomer's. Another Debian release gets few hits
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../lib.sh"
@@ -62,14 +62,22 @@ run_quietly create_system
 (( code == 0 )) || die "cannot create a minimal system: $output"
 check "the tree is cloned into a minimal Debian $(<"$system/etc/debian_version")" copy_tree || exit 1
 
-# A point release changes a few headers, after which nothing would hit the cache.
+# This machine's files in /usr/include of the packages that both systems have.
+common_headers() {
+  # shellcheck disable=SC2016  # dpkg-query expands it
+  local format='${binary:Package}\n' path
+  comm -12 <(dpkg-query --admindir="$system/var/lib/dpkg" -W -f "$format" | sort) <(installed_here "$format" | sort) |
+    xargs dpkg-query -L | grep ^/usr/include/ |
+    while IFS= read -r path; do [[ ! -f $path || -L $path ]] || printf '%s\0' "$path"; done
+}
+installed_here() { dpkg-query -W -f "\${db:Status-Status} $1" | sed -n 's/^installed //p'; }
+
+# A point release changes a few headers, after which nothing would hit the cache. Another release keeps its own.
 cache_settings=()
 share_cache() {
-  local package header
-  for package in $(dpkg-query --admindir="$system/var/lib/dpkg" -W -f '${Package}\n' '*-dev'); do
-    dpkg -L "$package:$(dpkg --print-architecture)" 2>/dev/null | grep ^/usr/include/ || true
-  done | while IFS= read -r header; do [[ ! -f $header || -L $header ]] || printf '%s\0' "$header"; done |
-    xargs -0 cp --parents --preserve=timestamps -t "$system" || return 1
+  if [[ $(cut -d. -f1 /etc/debian_version) == "$(cut -d. -f1 "$system/etc/debian_version")" ]]; then
+    common_headers | xargs -0 cp --parents --preserve=timestamps -t "$system" || return 1
+  fi
   shared+=("$(ccache -k cache_dir)" /root/.cache/ccache)
   # The locale is part of the cache's keys. With its default size limit, ccache would evict this machine's entries.
   mapfile -t cache_settings < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)='; echo CCACHE_MAXSIZE=0)
