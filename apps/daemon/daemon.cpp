@@ -14,6 +14,7 @@
 #include <climits>
 #include <csignal>
 #include <cstdlib>
+#include <cstring>
 #include <ctime>
 #include <filesystem>
 
@@ -21,6 +22,8 @@
 #include "runtime/node/data_directory.hpp"
 #include "runtime/node/old_directory.hpp"
 #include "runtime/os/log.hpp"
+#include "runtime/os/threads.hpp"
+#include "runtime/os/watchdog.hpp"
 
 namespace sd::daemon {
 
@@ -238,19 +241,25 @@ std::uint64_t fresh_seed() {
 // A new node has nothing to serve yet, so it does not start without a device that it was given.
 static std::expected<void, std::string> open_disks(const std::vector<std::string>& paths, const std::string& first,
                                                    const runtime::Log& log, runtime::LoopOptions& o) {
-  std::vector<std::string> others{first};
+  const auto timeout_s = static_cast<unsigned>(o.node.disk_patience / seconds(1));
+  std::vector<std::string> others{runtime::real_path_of(first)};
   for (const std::string& path : paths) {
     OfferedDisk& disk = o.node.disks.emplace_back();
     disk.path = path;
-    for (const std::string& other : others)
-      if (disk.trouble.empty()) disk.trouble = runtime::overlap_of(path, other);
+    const auto named = runtime::call_unless_hung(
+        timeout_s, [path] { return std::pair(runtime::real_path_of(path), runtime::names_device(path)); });
+    disk.trouble = named ? runtime::overlap_of(named->first, others) : runtime::drive_does_not_respond;
     if (!disk.trouble.empty()) continue;
-    auto found = runtime::open_data_drive(path, o.drives, log);
+    const auto& [real_path, is_device] = *named;
+    auto found = runtime::call_unless_hung(timeout_s, [path, options = o.drives, log] {
+                   return runtime::open_data_drive(path, options, log);
+                 }).value_or(std::unexpected(path + ": " + runtime::drive_does_not_respond));
     if (found) {
       disk.path = found->path();
-      others.push_back(disk.path);
+      others.push_back(real_path);
       o.further_disks.emplace_back(static_cast<std::uint8_t>(o.node.disks.size()), std::move(*found));
-    } else if (o.drives.occasion == runtime::DriveOptions::Occasion::first_start && runtime::names_device(path)) {
+    } else if (found.error().contains(std::strerror(ENOMEM)) ||  // no fault of the drive
+               (o.drives.occasion == runtime::DriveOptions::Occasion::first_start && is_device)) {
       return std::unexpected(std::move(found.error()));
     } else {
       disk.trouble = std::move(found.error());
@@ -294,6 +303,19 @@ int report_checked(const std::string& program, const Arguments& a) {
   if (!usable) return refuse_start(program, usable.error());
   fmt::print("{}: the options are valid; nothing was started\n", program);
   return 0;
+}
+
+int refuse_start(const std::string& program, const std::system_error& error) {
+  const bool lacks_threads = error.code() == std::errc::resource_unavailable_try_again;
+  return refuse_start(program, lacks_threads ? runtime::thread_shortage(error.code().value()) : error.what());
+}
+
+static int run_loop(const std::string& program, runtime::Loop& loop) {
+  try {
+    return loop.run();
+  } catch (const std::system_error& error) {
+    return refuse_start(program, error);
+  }
 }
 
 int run(const std::string& program, const Arguments& a, std::expected<runtime::LoopOptions, std::string> options,
@@ -340,9 +362,16 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
   auto loop = runtime::Loop::create(std::move(*options), *log);
   if (!loop) return cannot_start(loop.error());
   log->info(first_line);
-  const int code = (*loop)->run();
+  const int code = run_loop(program, **loop);
   log->flush();
-  if (code != 0) std::_Exit(code);  // operations may hang: the kernel cleans up
+  if (code != 0) runtime::end_at_once("", code);  // operations may hang: the kernel cleans up
+  if ((*loop)->has_hung_drive()) {
+    // The kernel keeps the process and its descriptors until the drive responds. Its successor needs the lock.
+    {
+      const runtime::DataDirectory unlocked = std::move(*directory);
+    }
+    runtime::end_at_once("", 0);
+  }
   return 0;
 }
 

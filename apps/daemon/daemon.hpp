@@ -6,6 +6,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <vector>
 
 #include "apps/options/command_line.hpp"
@@ -71,7 +72,8 @@ std::expected<runtime::Log, std::string> open_log(const Arguments& arguments);
 
 // Print under the name `program` why it ends before it has started, and return the exit code.
 int refuse_start(const std::string& program, const std::string& why);
-int report_checked(const std::string& program, const Arguments& arguments);  // also checks the directories
+int refuse_start(const std::string& program, const std::system_error& error);  // such as a lack of threads
+int report_checked(const std::string& program, const Arguments& arguments);    // also checks the directories
 
 // Takes the data directory, shares out this process's open files, runs the loop until it ends; returns the exit code.
 // `describe` gives the log's first line. Prints under the name `program` why it cannot start. Does not return when

@@ -7,9 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
-#include <fstream>
 #include <map>
-#include <random>
 
 #include "apps/daemon/daemon.hpp"
 #include "apps/sheep/data_plane.hpp"
@@ -21,6 +19,7 @@
 #include "runtime/net/address.hpp"
 #include "runtime/net/seeds.hpp"
 #include "runtime/node/data_directory.hpp"
+#include "runtime/os/threads.hpp"
 
 namespace {
 
@@ -43,13 +42,6 @@ struct Arguments : sd::daemon::Arguments {
        take_back_disks = false, next_release = false, disks_only = false, no_fair_shares = false,
        rebuild_directory = false;
 };
-
-// See sd::NodeOptions::boot. Linux draws one; where there is none, each start counts as one of the machine.
-std::uint64_t boot_of_machine() {
-  std::string id;
-  std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
-  return id.empty() ? std::random_device()() : sd::fnv1a(id.data(), id.size());
-}
 
 void define(sd::options::CommandLine& app, Arguments& a) {
   app.version(sd::version_line("sheep"));
@@ -262,7 +254,10 @@ std::uint16_t vnodes_of(const Arguments& a, const sd::runtime::DriveOptions& opt
   if (!a.disks_only) directories.push_back(a.directory);
   std::uint64_t in_images = 0;
   std::erase_if(directories, [&](const std::string& path) {
-    const auto size = sd::runtime::image_size_of(path, options);
+    const auto size = sd::runtime::call_unless_hung(a.disk_timeout_s, [path, options] {
+                        (void)sd::runtime::usable_space(path);  // space_of must not be the first to ask
+                        return sd::runtime::image_size_of(path, options);
+                      }).value_or(0);
     in_images += size.value_or(0);
     return size.has_value();
   });
@@ -317,7 +312,6 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->node.cache_in_file = !a.cache_directory.empty();
   if (a.cache || o->node.cache_in_file) o->node.cache_bytes = a.cache_mb << 20;
   if (a.has_seed) o->random_seed = a.random_seed;
-  o->node.boot = boot_of_machine();
   if (a.next_release) o->node.levels.newest = sd::next_level;
   o->poll = sd::microseconds(a.poll_us);
   o->disk.direct = a.direct;
@@ -342,7 +336,7 @@ std::string describe(const Arguments& a, const sd::NodeOptions& node, const std:
 
 }  // namespace
 
-int main(int argc, char** argv) {
+int main(int argc, char** argv) try {
   sd::options::CommandLine app(
       "sheep: a storage node of a Sheepdog cluster. Serves virtual disk images (VDIs) to QEMU and other NBD clients.",
       "sheep");
@@ -364,4 +358,6 @@ int main(int argc, char** argv) {
     if (auto added = services.add_to(*options); !added) options = std::unexpected(std::move(added.error()));
   return sd::daemon::run("sheep", a, std::move(options),
                          [&a](const auto& node, const auto& directory) { return describe(a, node, directory); });
+} catch (const std::system_error& error) {
+  return sd::daemon::refuse_start("sheep", error);
 }

@@ -86,10 +86,9 @@ void Disks::accept_losses(Time now, StoreEffects& out) {
   for (Disk& disk : disks_.all) disk.store->accept_loss(now, out);
 }
 
-// A file store blocks its thread when its drive hangs, and the node must outlive a data drive. Shard 0 has other work,
-// so it is the last to get a store.
-ShardIndex Disks::shard_for(const StoreOptions& options) const {
-  const bool apart = store_loops_ > 0 && (shards_ == 1 || (options.extent_bytes == 0 && options.disk != 0));
+// Shard 0 has other work, so it is the last to get a store.
+ShardIndex Disks::shard_for(const StoreOptions&) const {
+  const bool apart = store_loops_ > 0 && shards_ == 1;
   std::vector<std::size_t> stores(shards_ + store_loops_);
   for (const Disk& disk : disks_.all)
     if (disk.store) ++stores[disk.remote ? disk.remote->loop() : 0];

@@ -243,6 +243,7 @@ void Node::Impl::stop(Time now, Effects& fx) {
 void Node::Impl::begin_flush(Time now) {
   phase = Phase::flushing;
   control.stop();
+  publish(now);  // workers must take no write after the flush
   due.next_phase = now + seconds(10);
   peer::ObjectRequest request;
   request.asker = peer::Asker::stop;

@@ -254,6 +254,8 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
   std::vector<std::string> key_findings, service_failures;
   std::vector<client::Finding> service_findings;
   bool told_to_stop = false;
+  // Of the flush at the stop. It is `outrun` if the replica replies to an owner meanwhile, perhaps for a later write.
+  enum class LastFlush : std::uint8_t { none, outrun, complete } last_flush = LastFlush::none;
 };
 
 }  // namespace sd

@@ -142,8 +142,11 @@ bool Node::Impl::carry_requests(Time now) {
 bool Node::Impl::carry_replies() {
   if (replica_fx.replies.empty()) return false;
   carried.replies.swap(replica_fx.replies);
-  for (auto& [to, reply] : carried.replies)
+  for (auto& [to, reply] : carried.replies) {
+    if (phase >= Phase::flushing && reply.asker == peer::Asker::owner && reply.status == Status::ok)
+      last_flush = LastFlush::outrun;
     if (!router.forward_reply(to, reply)) on_own_reply(to, std::move(reply));
+  }
   carried.replies.clear();
   return true;
 }
@@ -253,7 +256,9 @@ void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
       if (auto check = chores->on_reply(now, from, std::move(reply))) submit(0, std::move(*check));
       return;
     case Asker::stop:
-      if (from == identity.id()) phase = Phase::stopped;
+      if (from != identity.id()) return;
+      phase = Phase::stopped;
+      if (reply.status == Status::ok && last_flush == LastFlush::none) last_flush = LastFlush::complete;
       return;
   }
 }

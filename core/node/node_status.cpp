@@ -2,6 +2,7 @@
 #include "core/health/cluster_check.hpp"
 #include "core/health/mirror_findings.hpp"
 #include "core/health/schedule_status.hpp"
+#include "core/node/clean_stop.hpp"
 #include "core/node/node_impl.hpp"
 
 namespace sd {
@@ -44,6 +45,7 @@ RecoveryStatus Node::Impl::recovery_at(Time now, const ShardCounts& counts) cons
 std::string Node::Impl::trouble_at(Time now) const {
   if (!control.opened()) return "starting";
   if (phase < Phase::running) return "starting: reading the cluster log and the journal";
+  if (last_flush == LastFlush::complete) return std::string(stopped_and_flushed);
   if (phase > Phase::running) return "stopping";
   if (!control.is_member()) return "has not joined the cluster yet: no node that is part of a majority can be reached";
   if (!control.lease().holds(now)) return "a majority of the cluster cannot be reached, so this node has no lease";

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/planted_bug_test.hpp"
+#include "core/node/clean_stop.hpp"
 #include "core/peer/message.hpp"
 #include "core/raft/message.hpp"
 #include "core/store/testing/memory_disk.hpp"
@@ -140,6 +141,17 @@ TEST(Node, StopsWheneverItIsToldTo) {
     Starting node;
     EXPECT_TRUE(node.run(operations)) << "told after " << operations << " operations";
   }
+}
+
+TEST(Node, HasStoppedCleanlyOnlyAfterItsFinalFlush) {
+  Starting early;
+  ASSERT_TRUE(early.run(0));
+  EXPECT_FALSE(has_stopped_cleanly(early.status()));
+  Starting running;
+  running.open();
+  EXPECT_FALSE(has_stopped_cleanly(running.status()));
+  ASSERT_TRUE(running.run(200));
+  EXPECT_TRUE(has_stopped_cleanly(running.status()));
 }
 
 TEST(Node, KeepsNoConnectionFromAnotherClusterWheneverItArrives) {

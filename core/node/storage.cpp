@@ -344,6 +344,7 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
   if (change == Change::plug) {
     if (first || entry != further_.entries().end())
       return "the node already uses this drive; if you have just replaced it, retry in a few seconds";
+    if (std::ranges::count(attaching_, path, &Effects::Attach::path) > 0) return "the node is still opening this drive";
     if (last_disk_ + 1 >= cache_file.disk || further_.entries().size() >= control::max_disk_records)
       return "too many drives were plugged since the node started; restart it before adding another";
     attach_wanted_.push_back({++last_disk_, path, setup});
@@ -439,6 +440,7 @@ std::vector<DiskStatus> Storage::list() const {
     if (entry.state == FurtherDisks::State::gone) disk.state = State::gone;
     if (entry.use == DiskUse::leaving && entry.state == FurtherDisks::State::used) disk.state = State::leaving;
   }
+  for (const Effects::Attach& disk : attaching_) add(disk.number, disk.path);
   return disks;
 }
 

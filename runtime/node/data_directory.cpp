@@ -168,13 +168,18 @@ std::string_view left_behind(const std::string& directory, const std::string& jo
 
 }  // namespace
 
-std::string overlap_of(const std::string& path, const std::string& other) {
-  std::error_code ignored;
-  const std::string a = std::filesystem::weakly_canonical(path, ignored).string() + "/",
-                    b = std::filesystem::weakly_canonical(other, ignored).string() + "/";
-  if (a == b) return "it is already a drive of this node";
-  if (a.starts_with(b)) return "it is inside " + other + ", which is another drive of this node";
-  if (b.starts_with(a)) return other + ", which is another drive of this node, is inside it";
+std::string real_path_of(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path real = std::filesystem::weakly_canonical(path, error);
+  return error ? path : real.string();
+}
+
+std::string overlap_of(const std::string& path, const std::vector<std::string>& others) {
+  for (const std::string& other : others) {
+    if (path == other) return "it is already a drive of this node";
+    if (path.starts_with(other + "/")) return "it is inside " + other + ", which is another drive of this node";
+    if (other.starts_with(path + "/")) return other + ", which is another drive of this node, is inside it";
+  }
   return {};
 }
 

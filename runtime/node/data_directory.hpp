@@ -5,6 +5,7 @@
 #include <expected>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "runtime/node/store_layout.hpp"
 #include "runtime/os/log.hpp"
@@ -44,9 +45,12 @@ class DataDirectory {
   int objects_ = -1;  // obj/, held open so that its inode number is not reused
 };
 
-// What is wrong with using `path` for a disk beside the one at `other`: it is the same, or one lies within the other.
-// Empty if nothing is.
-std::string overlap_of(const std::string& path, const std::string& other);
+// Without symbolic links. It may block.
+std::string real_path_of(const std::string& path);
+
+// What is wrong with a drive at `path` beside `others`: it is one of them, or one lies within the other. Empty if
+// nothing is. All are real paths; no drive is accessed.
+std::string overlap_of(const std::string& path, const std::vector<std::string>& others);
 
 // The identity file is there and was written: a node has lived in this directory.
 bool has_identity(const std::string& directory);

@@ -23,6 +23,7 @@ namespace {
 constexpr std::size_t alignment = 4096;
 constexpr std::size_t least_read_batch = 3;  // fewer reads are cheaper one by one
 constexpr unsigned image_threads = 8;        // without io_uring and a page cache, this is the queue depth
+constexpr unsigned immediate_retries = 3;
 constexpr std::size_t max_idle_tasks = 256;
 constexpr std::size_t max_given_up = 16;  // files; a disk with more that cannot be written has failed
 // Writes up to this size are copied into the page cache in place; larger ones keep the loop free for others meanwhile.
@@ -91,11 +92,23 @@ std::expected<std::unique_ptr<DiskDriver>, std::string> DiskDriver::create(DiskD
   return driver;
 }
 
+std::unique_ptr<DiskDriver> DiskDriver::create_nowait(DiskDriverOptions options, BufferPool& pool, Log log) {
+  auto engine = make_uring_engine(options.ring, true);
+  auto driver = std::make_unique<DiskDriver>(std::move(options), pool, std::move(log), std::move(engine));
+  driver->nowait_ = Nowait::on;
+  return driver;
+}
+
+bool DiskDriver::may_try(const DiskOp& op) const {
+  return nowait_ == Nowait::on && (op.kind == DiskOp::Kind::read || op.kind == DiskOp::Kind::write);
+}
+
 DiskDriver::DiskDriver(DiskDriverOptions options, BufferPool& pool, Log log, std::unique_ptr<DiskEngine> engine)
     : options_(std::move(options)),
       pool_(pool),
       log_(std::move(log)),
-      files_(options_.directory, options_.journal_directory, layout_of(options_.directory), options_.direct,
+      files_(options_.directory, options_.journal_directory,
+             options_.image ? StoreLayout::extent : layout_of(options_.directory), options_.direct,
              options_.max_open_files),
       engine_(std::move(engine)) {
   files_.follow(options_.tree_wanted);
@@ -169,6 +182,8 @@ DiskTask* DiskDriver::new_task(DiskOp&& op) {
   task->offset = task->op.offset;
   task->remaining = task->transferred = task->first_iov = 0;
   task->began = 0;
+  task->retries = 0;
+  task->nowait = nowait_ != Nowait::off;
   task->iov.clear();
   return task.release();
 }
@@ -189,7 +204,6 @@ void DiskDriver::begin(DiskOp&& op, std::vector<DiskDone>& done) {
   if (is_in_image(id.kind)) return begin_in_image(task, done);
   if (task->op.kind == Kind::list) {
     auto files = files_.list(id.kind);
-    if (!files && is_out_of_descriptors(files.error())) return starve(task, files.error());
     finish(task, files ? 0 : files.error(), done);
     if (files) done.back().files = std::move(*files);
     return;
@@ -207,8 +221,8 @@ void DiskDriver::begin(DiskOp&& op, std::vector<DiskDone>& done) {
   }
   const bool create = task->op.kind == Kind::write || task->op.kind == Kind::truncate;
   auto file = files_.open(id, create);
-  if (!file && !is_out_of_descriptors(file.error()) && replace_by_file(id)) file = files_.open(id, create);
-  if (!file) return is_out_of_descriptors(file.error()) ? starve(task, file.error()) : finish(task, file.error(), done);
+  if (!file && !is_shortage(file.error()) && replace_by_file(id)) file = files_.open(id, create);
+  if (!file) return finish(task, file.error(), done);
   task->file = std::move(*file);
   task->fd = task->file->fd;
   switch (task->op.kind) {
@@ -226,7 +240,15 @@ void DiskDriver::begin(DiskOp&& op, std::vector<DiskDone>& done) {
 
 void DiskDriver::begin_sync(DiskTask* task) {
   task->call = DiskTask::Call::fdatasync;
-  if (task->op.uncached && rescued_ && rescued_->insert(task->op.file).second) redirty_cached_pages(task->fd);
+  if (task->op.uncached && options_.after_error && rescued_.insert(task->op.file).second)
+    redirty_cached_pages(task->fd);
+  // Pages whose write-back lacked memory may count as clean. Writing them again must not race with another write.
+  if (unsynced_.contains(task->op.file)) {
+    const auto same_file = [&](const DiskTask* other) { return other->op.file == task->op.file; };
+    if (std::ranges::any_of(in_flight_, same_file)) return starve(task, ENOMEM);
+    unsynced_.erase(task->op.file);
+    redirty_cached_pages(task->fd);
+  }
   const auto syncs_same_file = [&](const DiskTask* other) {
     return other->call == DiskTask::Call::fdatasync && other->op.file == task->op.file;
   };
@@ -240,6 +262,7 @@ void DiskDriver::end_sync(DiskTask* task, std::vector<DiskDone>& done) {
   std::ranges::copy_if(waiting_syncs_, std::back_inserter(again_), same_file);
   std::erase_if(waiting_syncs_, same_file);
   int error = -task->result;
+  if (error == ENOMEM && task->file) unsynced_.insert(task->op.file);
   if (error == 0 && task->op.uncached) error = ::posix_fadvise(task->fd, 0, 0, POSIX_FADV_DONTNEED);
   finish(task, error, done);
 }
@@ -256,17 +279,14 @@ void DiskDriver::write_zeros(DiskTask* task, std::vector<DiskDone>& done) {
 }
 
 void DiskDriver::sync_next_directory(DiskTask* task, std::vector<DiskDone>& done) {
-  const auto failed = [&](int error) {
-    is_out_of_descriptors(error) ? starve(task, error) : finish(task, error, done);
-  };
   const FileKind kind = task->op.file.kind;
   if (task->branches.empty()) {
     const auto fd = files_.directory_fd(kind);
-    if (!fd) return failed(fd.error());
+    if (!fd) return finish(task, fd.error(), done);
     task->fd = *fd;
   } else {
     auto branch = files_.open_directory(kind, task->branches.back().vid);
-    if (!branch) return failed(branch.error());
+    if (!branch) return finish(task, branch.error(), done);
     task->file = std::move(*branch);
     task->fd = task->file->fd;
   }
@@ -400,8 +420,12 @@ std::chrono::nanoseconds DiskDriver::oldest() const {
 
 void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
   left_engine(task);
+  if (task->nowait && task->result < 0) return refuse(task);
+  // The kernel could not start a worker. This thread may wait for the drive, and needs no other.
+  if (task->result == -ECANCELED) task->result = perform_blocking(*task);
   if (task->op.kind == DiskOp::Kind::sync) syncs_.add((now_ns() - task->began) / microseconds(1));
-  if (task->result == -EINTR || task->result == -EAGAIN) return to_engine(task);
+  if (task->result == -EINTR || (task->result == -EAGAIN && ++task->retries <= immediate_retries))
+    return to_engine(task);
   if (task->call == DiskTask::Call::fdatasync || task->call == DiskTask::Call::sync_image) return end_sync(task, done);
   if (task->call == DiskTask::Call::punch && (task->result == -EOPNOTSUPP || task->result == -ENOSYS))
     return write_zeros(task, done);
@@ -425,6 +449,7 @@ void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
 }
 
 void DiskDriver::finish(DiskTask* task, int error, std::vector<DiskDone>& done) {
+  if (is_shortage(error)) return starve(task, error);
   if (task->op.kind == DiskOp::Kind::remove && error == ENOENT) error = 0;
   // A change that was in flight while its file was salvaged has gone to the old file.
   const bool changes = task->op.kind != DiskOp::Kind::read && task->op.kind != DiskOp::Kind::sync;
@@ -484,11 +509,20 @@ bool DiskDriver::salvage_object(const DiskTask& task, int error) {
   return op.kind != Kind::sync && !copy->sync_failed;
 }
 
+// Whatever the error is, a call that may block gives the verdict.
+void DiskDriver::refuse(DiskTask* task) {
+  if (task->result == -EOPNOTSUPP) nowait_ = Nowait::unsupported;
+  refused_.push_back(std::move(task->op));
+  recycle(task);
+}
+
 // Nothing is known of the disk: what another process takes away, it gives back.
 void DiskDriver::starve(DiskTask* task, int error) {
-  if (!starved())
+  if (!starved() && is_out_of_descriptors(error))
     log_.warning(
         fmt::format("cannot open files: {}; I/O is delayed. Raise the limit of open files", std::strerror(error)));
+  else if (!starved())
+    log_.warning(fmt::format("I/O is delayed by a lack of memory or threads: {}", std::strerror(error)));
   starved_.push_back(std::move(task->op));
   starved_until_ = now_ns() + std::chrono::nanoseconds(starved_retry).count();
   recycle(task);

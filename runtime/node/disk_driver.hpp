@@ -10,7 +10,7 @@
 // not aligned to 4096 bytes always use the cache.
 //
 // Linux reports a write-back error to one sync only, so the syncs of a file run one at a time. A failed sync is never
-// retried. Where the file system cannot punch holes, zeros are written.
+// retried. An operation that lacks descriptors, memory or a kernel worker has not failed, and is retried. Where the file system cannot punch holes, zeros are written.
 //
 // With `image`, the store's files are regions of it. Offsets and lengths are multiples of 4096 then, and slices of any
 // alignment bypass the page cache. A punch is a discard on a device, and does nothing in a file.
@@ -51,6 +51,9 @@ struct DiskDriverOptions {
   std::shared_ptr<ExtentImage> image = nullptr;              // null: a file store
   // The reactor's ring. Null: the driver has an engine of its own.
   std::shared_ptr<Uring> ring = nullptr;
+  // The last process may have seen a sync fail. The first sync_and_evict of each file then writes its cached pages
+  // again, which keeps acknowledged writes that exist only there.
+  bool after_error = false;
 };
 
 class DiskDriver {
@@ -63,9 +66,11 @@ class DiskDriver {
   DiskDriver(const DiskDriver&) = delete;
   DiskDriver& operator=(const DiskDriver&) = delete;
 
-  // The last process may have seen a sync fail. The first sync_and_evict of each file then writes its cached pages
-  // again, which keeps acknowledged writes that exist only there.
-  void rescue_cached_pages() { rescued_.emplace(); }
+  // For a block device and the reactor's ring. It makes no call that can block, and takes only what `may_try`. What the
+  // kernel cannot start at once is appended to `refused`, for the caller to empty.
+  static std::unique_ptr<DiskDriver> create_nowait(DiskDriverOptions options, BufferPool& pool, Log log);
+  bool may_try(const DiskOp& op) const;
+  std::vector<DiskOp>& refused() { return refused_; }
 
   void start(DiskOp&& op);
   // Starts noted operations until they sum up to `budget` bytes, then appends every result there is. Never blocks for
@@ -73,7 +78,7 @@ class DiskDriver {
   void poll(std::vector<DiskDone>& done, std::size_t budget);
   // There are operations that `poll` has not started.
   bool pending() const { return !noted_.empty(); }
-  // There are operations that wait until this process can open files again; no failure of the disk. `poll` tries again
+  // There are operations that wait for descriptors or memory; no failure of the disk. `poll` tries again
   // after `starved_retry`.
   bool starved() const { return !starved_.empty(); }
   static constexpr auto starved_retry = std::chrono::milliseconds(100);
@@ -106,6 +111,7 @@ class DiskDriver {
   void left_engine(DiskTask* task);
   void on_ended(DiskTask* task, std::vector<DiskDone>& done);
   void finish(DiskTask* task, int error, std::vector<DiskDone>& done);
+  void refuse(DiskTask* task);
   void starve(DiskTask* task, int error);
   bool replace_by_file(const FileId& file);
   void begin_again(std::vector<DiskDone>& done);
@@ -128,7 +134,10 @@ class DiskDriver {
   std::vector<DiskOp> again_;   // on a salvaged file, or after the sync that they waited for
   std::vector<DiskOp> waiting_syncs_;
   std::set<FileId> given_up_;
-  std::optional<std::set<FileId>> rescued_;  // at most the files that an opening reads
+  std::set<FileId> rescued_;   // at most the files that an opening reads
+  std::set<FileId> unsynced_;  // their last sync lacked memory
+  std::vector<DiskOp> refused_;
+  enum class Nowait : std::uint8_t { off, on, unsupported } nowait_ = Nowait::off;
   std::vector<DiskTask*> ended_;
   std::vector<std::unique_ptr<DiskTask>> idle_;  // kept for reuse
   std::vector<DiskTask*> in_flight_;             // in the engine

@@ -31,11 +31,16 @@ struct DiskTask : UringRequest {
   std::size_t first_iov = 0;  // those before it are done with
   Slice data;                 // of a read; of a write, if it is encrypted or was not aligned
   std::uint64_t began = 0;    // nanoseconds, of the monotonic clock
-  std::size_t place = 0;      // among those in the engine
+  unsigned retries = 0;
+  bool nowait = false;    // RWF_NOWAIT
+  std::size_t place = 0;  // among those in the engine
 
   const iovec* iov_begin() const { return iov.data() + first_iov; }
   unsigned iov_count() const { return static_cast<unsigned>(std::min<std::size_t>(iov.size() - first_iov, 1024)); }
 };
+
+// Makes the task's call on this thread. Returns what it returned, or -errno.
+int perform_blocking(const DiskTask& task);
 
 class DiskEngine {
  public:
@@ -54,6 +59,7 @@ class DiskEngine {
 
 // `shared`: the loop submits the ring's entries and waits for them.
 std::unique_ptr<DiskEngine> make_uring_engine(std::shared_ptr<Uring> ring, bool shared);
+// Starts threads as they are needed. While it cannot start any, `submit` makes the calls itself.
 std::unique_ptr<DiskEngine> make_thread_engine(unsigned threads);
 // Adds the calls sync_image and discard to an engine. `takes_syncs`: that one performs the syncs.
 std::unique_ptr<DiskEngine> make_image_engine(std::unique_ptr<DiskEngine> transfers, bool takes_syncs);

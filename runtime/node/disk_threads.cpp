@@ -13,12 +13,11 @@
 #include "core/base/assert.hpp"
 #include "runtime/node/disk_engine.hpp"
 #include "runtime/node/extent_image.hpp"
+#include "runtime/os/threads.hpp"
 
 namespace sd::runtime {
 
-namespace {
-
-int perform(const DiskTask& task) {
+int perform_blocking(const DiskTask& task) {
   ssize_t n = -1;
   switch (task.call) {
     case DiskTask::Call::readv:
@@ -40,11 +39,12 @@ int perform(const DiskTask& task) {
   return n < 0 ? -errno : static_cast<int>(n);
 }
 
+namespace {
+
 class ThreadEngine final : public DiskEngine {
  public:
-  explicit ThreadEngine(unsigned threads) : event_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
+  explicit ThreadEngine(unsigned threads) : max_threads_(threads), event_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
     SD_ASSERT(event_ >= 0, "a process can make an eventfd at its start");
-    for (unsigned i = 0; i < threads; ++i) threads_.emplace_back([this] { work(); });
   }
   ~ThreadEngine() override {
     {
@@ -62,6 +62,9 @@ class ThreadEngine final : public DiskEngine {
 
   void submit() override {
     if (fresh_.empty()) return;
+    in_flight_ += fresh_.size();
+    start_threads();
+    if (threads_.empty()) return perform_here();
     {
       const std::lock_guard lock(mutex_);
       waiting_.insert(waiting_.end(), fresh_.begin(), fresh_.end());
@@ -79,6 +82,7 @@ class ThreadEngine final : public DiskEngine {
     std::uint64_t count;
     (void)!::read(event_, &count, sizeof count);
     ended.insert(ended.end(), ended_.begin(), ended_.end());
+    in_flight_ -= ended_.size();
     ended_.clear();
   }
 
@@ -91,18 +95,34 @@ class ThreadEngine final : public DiskEngine {
       DiskTask* task = waiting_.front();
       waiting_.pop_front();
       lock.unlock();
-      const int result = perform(*task);
+      const int result = perform_blocking(*task);
       lock.lock();
-      task->result = result;
-      ended_.push_back(task);
-      if (ended_.size() == 1) {
-        const std::uint64_t one = 1;
-        (void)!::write(event_, &one, sizeof one);
-      }
+      end(task, result);
     }
   }
 
+  void start_threads() {
+    while (threads_.size() < std::min(in_flight_, max_threads_)) {
+      std::thread thread;
+      if (try_start_thread(thread, [this] { work(); }) != 0) return;
+      threads_.push_back(std::move(thread));
+    }
+  }
+
+  void perform_here() {
+    for (DiskTask* task : fresh_) end(task, perform_blocking(*task));
+    fresh_.clear();
+  }
+
+  void end(DiskTask* task, int result) {
+    task->result = result;
+    ended_.push_back(task);
+    if (ended_.size() == 1) ::eventfd_write(event_, 1);
+  }
+
+  const std::size_t max_threads_;
   const int event_;
+  std::size_t in_flight_ = 0;
   std::vector<DiskTask*> fresh_;  // of the loop thread
   std::mutex mutex_;              // guards what follows
   std::condition_variable wake_;

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <liburing.h>
 #include <linux/falloc.h>
+#include <sys/uio.h>
 
 #include <deque>
 
@@ -28,7 +29,9 @@ class UringEngine final : public DiskEngine {
       return;
     }
     task->ended = &ended_;
-    prepare(ring_->add(*task), *task);
+    io_uring_sqe* sqe = ring_->add(*task);
+    prepare(sqe, *task);
+    if (task->nowait) sqe->rw_flags = RWF_NOWAIT;
     ++in_flight_;
   }
 

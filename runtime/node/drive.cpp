@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "runtime/node/drive_check.hpp"
 #include "runtime/node/extent_device.hpp"
 #include "runtime/node/extent_directory.hpp"
 #include "runtime/node/file_system.hpp"
@@ -26,6 +27,28 @@ std::expected<void, std::string> update_label(ExtentImage& image, const Log& log
   if (!written) return std::unexpected(written.error());
   if (*written > 0) log.warning(fmt::format("one copy of the label of {} was damaged and is repaired", image.path()));
   return take_new_space(image, log);
+}
+
+std::expected<Drive, std::string> open_device_or_directory(const std::string& path, const DriveOptions& options,
+                                                           const Log& log) {
+  if (names_device(path)) {
+    auto drive = open_extent_device(path, options, log);
+    if (drive)
+      if (auto ok = update_label(*drive->image, log); !ok) return std::unexpected(ok.error());
+    return drive;
+  }
+  auto directory = DataDirectory::open(path, "", log, options.timeout);
+  if (!directory) return std::unexpected(std::move(directory.error()));
+  const std::string &top = directory->path(), &journal = directory->journal_path();
+  if (options.wipe)
+    if (auto ok = wipe_extent_directory(top); !ok) return std::unexpected(ok.error());
+  if (auto ok = check_identity(top, journal); !ok) return std::unexpected(ok.error());
+  auto key = open_data_key(top, journal, options.disk_key);
+  if (!key) return std::unexpected(std::move(key.error()));
+  if (auto ok = prepare_file_systems(top, journal, log); !ok) return std::unexpected(ok.error());
+  auto image = open_store(top, journal, options, log);
+  if (!image) return std::unexpected(std::move(image.error()));
+  return Drive{std::make_shared<DataDirectory>(std::move(*directory)), std::move(*key), std::move(*image)};
 }
 
 }  // namespace
@@ -62,7 +85,7 @@ std::expected<DriveOptions, std::string> plug_options(const std::string& path, c
   }
   options.wipe = setup.wipe;
   options.occasion = DriveOptions::Occasion::plug;
-  options.timeout = {};  // the event loop waits
+  options.timeout = std::chrono::seconds(1);  // a drive that was just unplugged may not be closed yet
   return options;
 }
 
@@ -89,24 +112,12 @@ std::expected<std::shared_ptr<ExtentImage>, std::string> open_store(const std::s
 
 std::expected<Drive, std::string> open_data_drive(const std::string& path, const DriveOptions& options,
                                                   const Log& log) {
-  if (names_device(path)) {
-    auto drive = open_extent_device(path, options, log);
-    if (drive)
-      if (auto ok = update_label(*drive->image, log); !ok) return std::unexpected(ok.error());
-    return drive;
-  }
-  auto directory = DataDirectory::open(path, "", log, options.timeout);
-  if (!directory) return std::unexpected(std::move(directory.error()));
-  const std::string &top = directory->path(), &journal = directory->journal_path();
-  if (options.wipe)
-    if (auto ok = wipe_extent_directory(top); !ok) return std::unexpected(ok.error());
-  if (auto ok = check_identity(top, journal); !ok) return std::unexpected(ok.error());
-  auto key = open_data_key(top, journal, options.disk_key);
-  if (!key) return std::unexpected(std::move(key.error()));
-  if (auto ok = prepare_file_systems(top, journal, log); !ok) return std::unexpected(ok.error());
-  auto image = open_store(top, journal, options, log);
-  if (!image) return std::unexpected(std::move(image.error()));
-  return Drive{std::make_shared<DataDirectory>(std::move(*directory)), std::move(*key), std::move(*image)};
+  auto drive = open_device_or_directory(path, options, log);
+  if (!drive) return drive;
+  drive->real_path = real_path_of(path);
+  drive->attachment = attachment_of(path);
+  drive->state = DriveCheck(drive->path(), *drive).run(log);
+  return drive;
 }
 
 std::optional<std::uint64_t> image_size_of(const std::string& path, const DriveOptions& options) {

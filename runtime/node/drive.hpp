@@ -9,8 +9,10 @@
 #include <vector>
 
 #include "core/api/drive_setup.hpp"
+#include "runtime/node/boot_mark.hpp"
 #include "runtime/node/data_directory.hpp"
 #include "runtime/node/extent_image.hpp"
+#include "runtime/node/file_system.hpp"
 
 namespace sd::runtime {
 
@@ -25,10 +27,24 @@ struct DriveOptions {
   std::chrono::milliseconds timeout = std::chrono::seconds(5);  // for another process to release the drive
 };
 
+// See DriveCheck.
+struct DriveState {
+  bool is_gone = false;
+  std::optional<UsableSpace> space;  // nothing: not known this time
+  StoreLayout layout = StoreLayout::plain;
+  ExtentDrive extents;
+};
+
+inline constexpr const char* drive_does_not_respond = "it does not respond";
+
 struct Drive {
-  std::shared_ptr<DataDirectory> directory;  // null: a device
-  std::shared_ptr<const secure::DataKey> key;
-  std::shared_ptr<ExtentImage> image;  // null: a file store
+  std::shared_ptr<DataDirectory> directory = {};  // null: a device
+  std::shared_ptr<const secure::DataKey> key = {};
+  std::shared_ptr<ExtentImage> image = {};  // null: a file store
+  // As open_data_drive has found them.
+  std::string real_path = {};
+  Attachment attachment = 0;
+  DriveState state = {};
 
   const std::string& path() const { return directory ? directory->path() : image->path(); }
 };

@@ -214,17 +214,19 @@ std::expected<bool, std::string> ExtentImage::grow() {
 
 int ExtentImage::sync() {
   const std::lock_guard lock(sync_mutex_);
-  while (sync_error_ == 0 && ::fdatasync(fd()) != 0) note_sync(errno);
-  return sync_error_;
+  int error = sync_error_;
+  while (error == 0 && ::fdatasync(fd()) != 0) error = errno == EINTR ? 0 : note_sync(errno);
+  return error != 0 ? error : sync_error_.load();
 }
 
 int ExtentImage::open_for_syncs() const {
   return ::open(fmt::format("/proc/self/fd/{}", fd()).c_str(), O_RDONLY | O_CLOEXEC);
 }
 
+// A cancelled sync has not run. With O_DIRECT there are no dirty pages that a lack of memory could have lost.
 int ExtentImage::note_sync(int error) {
-  if (error == EINTR) return error;
-  if (error != 0 && sync_error_ == 0) sync_error_ = error == EAGAIN ? EIO : error;  // callers would retry EAGAIN
+  if (error == EINTR || error == ECANCELED || (direct_ && is_shortage(error))) return error;
+  if (error != 0 && sync_error_ == 0) sync_error_ = is_shortage(error) ? EIO : error;  // callers would retry a shortage
   return sync_error_;
 }
 

@@ -19,6 +19,10 @@ static void spare_access_time(int fd) { ::fcntl(fd, F_SETFL, ::fcntl(fd, F_GETFL
 
 bool is_out_of_descriptors(int error) { return error == EMFILE || error == ENFILE; }
 
+bool is_shortage(int error) {
+  return is_out_of_descriptors(error) || error == ENOMEM || error == EAGAIN || error == ECANCELED;
+}
+
 OpenFile::~OpenFile() {
   if (fd >= 0) ::close(fd);
   if (direct_fd >= 0) ::close(direct_fd);

@@ -17,6 +17,8 @@ namespace sd::runtime {
 
 // Of this process, or of the machine.
 bool is_out_of_descriptors(int error);
+// A lack of descriptors, memory or threads, which says nothing about the drive.
+bool is_shortage(int error);
 
 struct OpenFile {
   OpenFile() = default;

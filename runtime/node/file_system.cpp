@@ -106,22 +106,27 @@ void log_support(const std::string& directory, const FileSystemType& type, const
 
 // statfs on btrfs counts new data as free space until a transaction commits, even after fsync. 0 without sysfs.
 std::uint64_t uncommitted_bytes(const std::string& directory) {
-  OpenFile opened;
-  opened.fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  btrfs_ioctl_fs_info_args info{};
-  if (::ioctl(opened.fd, BTRFS_IOC_FS_INFO, &info) != 0) return 0;
-  std::string uuid;
-  for (const unsigned byte : info.fsid) uuid += fmt::format("{:02x}", byte);
-  for (const std::size_t dash : {8u, 13u, 18u, 23u}) uuid.insert(dash, 1, '-');
+  const std::string entry = btrfs_sysfs_entry(directory);
   std::uint64_t sum = 0;
   for (const char* counter : {"bytes_may_use", "bytes_reserved"}) {
-    std::ifstream file(fmt::format("/sys/fs/btrfs/{}/allocation/data/{}", uuid, counter));
+    std::ifstream file(fmt::format("{}/allocation/data/{}", entry, counter));
     if (std::uint64_t bytes = 0; file >> bytes) sum += bytes;
   }
   return sum;
 }
 
 }  // namespace
+
+std::string btrfs_sysfs_entry(const std::string& directory) {
+  OpenFile opened;
+  opened.fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  btrfs_ioctl_fs_info_args info{};
+  if (::ioctl(opened.fd, BTRFS_IOC_FS_INFO, &info) != 0) return {};
+  std::string uuid;
+  for (const unsigned byte : info.fsid) uuid += fmt::format("{:02x}", byte);
+  for (const std::size_t dash : {8u, 13u, 18u, 23u}) uuid.insert(dash, 1, '-');
+  return "/sys/fs/btrfs/" + uuid;
+}
 
 std::expected<void, std::string> prepare_file_systems(const std::string& directory,
                                                       const std::string& journal_directory, const Log& log) {

@@ -17,6 +17,9 @@ namespace sd::runtime {
 std::expected<void, std::string> prepare_file_systems(const std::string& directory,
                                                       const std::string& journal_directory, const Log& log);
 
+// Empty if the directory is not on btrfs.
+std::string btrfs_sysfs_entry(const std::string& directory);
+
 struct UsableSpace {
   std::uint64_t free = 0, total = 0;       // bytes; `free` is no more than objects with the free inodes can hold
   std::uint64_t free_inodes = UINT64_MAX;  // for objects
@@ -24,7 +27,7 @@ struct UsableSpace {
 };
 
 UsableSpace usable_space(const struct statfs& file_system);
-// Nothing if the file system does not reply.
+// Nothing after an error, which is in errno.
 std::optional<UsableSpace> usable_space(const std::string& directory);
 
 }  // namespace sd::runtime

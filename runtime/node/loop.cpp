@@ -1,7 +1,6 @@
 #include "runtime/node/loop.hpp"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,13 +11,9 @@
 #include <optional>
 #include <utility>
 
+#include "core/node/clean_stop.hpp"
 #include "runtime/net/datagram_driver.hpp"
-#include "runtime/node/boot_mark.hpp"
-#include "runtime/node/cache_directory.hpp"
-#include "runtime/node/data_directory.hpp"
-#include "runtime/node/extent_directory.hpp"
-#include "runtime/node/file_system.hpp"
-#include "runtime/node/watched_disk.hpp"
+#include "runtime/node/node_drives.hpp"
 #include "runtime/node/worker_thread.hpp"
 #include "runtime/os/huge_pages.hpp"
 #include "runtime/os/service_manager.hpp"
@@ -45,37 +40,24 @@ BlockSource* block_source([[maybe_unused]] HugePages& pages) {
 #endif
 }
 
-// One disk of the node, and its driver.
-struct OpenDisk : WatchedDisk {
-  OpenDisk(asio::io_context& io, std::unique_ptr<DiskDriver> d, std::string at,
-           std::shared_ptr<DataDirectory> holds = {})
-      : WatchedDisk(io, std::move(d)), path(std::move(at)), directory(std::move(holds)) {}
-  ~OpenDisk() { driver.reset(); }  // before the directory is unlocked
-  // Nothing if the drive is gone. An extent store counts its free space itself.
-  std::optional<UsableSpace> space() const {
-    if (!image) return usable_space(path);
-    if (image->is_gone()) return std::nullopt;
-    return UsableSpace{image->label().sizes.extent_bytes, image->label().sizes.extent_bytes};
-  }
-  std::string path;
-  std::shared_ptr<DataDirectory> directory;  // of the first it is kept elsewhere
-  std::shared_ptr<ExtentImage> image;
-  std::uint64_t device_bytes = 0;  // that the label was last adjusted to
-  Time grow_after = 0;
-  bool short_of_inodes = false;                // as the log said last
-  std::optional<DiskDriverOptions> for_store;  // until a worker takes it
-  WorkerThread::Health of_store;               // as that worker told last
-};
-
-// Each file store of a data drive takes one of the loops for itself: see Disks::shard_for.
+// Loops that --memory leaves without VDIs are only of use to a single shard: see Disks::shard_for.
 LoopOptions with_shards(LoopOptions options) {
-  const auto file_stores =
-      std::ranges::count_if(options.further_disks, [](const auto& each) { return !each.second.image; });
-  const auto left = options.loops - (file_stores == 0 ? 0 : file_stores + 1);
   options.node.shards = static_cast<ShardIndex>(
-      std::clamp<std::ptrdiff_t>(std::min<std::ptrdiff_t>(left, options.memory / shard_memory), 1, max_shards));
-  options.node.store_loops = static_cast<std::uint8_t>(std::min(options.loops - 1, 128));
+      std::clamp<std::size_t>(std::min<std::size_t>(options.loops, options.memory / shard_memory), 1, max_shards));
+  options.node.store_loops = static_cast<std::uint8_t>(options.node.shards == 1 ? std::min(options.loops - 1, 128) : 0);
   return options;
+}
+
+std::string journal_directory_of(const DiskDriverOptions& options) {
+  return options.journal_directory.empty() ? options.directory + "/journal" : options.journal_directory;
+}
+
+BootMark read_boot_mark(const LoopOptions& options) {
+  constexpr int journal = -1;
+  BootMark::Drives drives{{0, attachment_of(options.disk.directory)},
+                          {journal, attachment_of(journal_directory_of(options.disk))}};
+  for (const auto& [number, drive] : options.further_disks) drives[number] = drive.attachment;
+  return {options.disk.directory, boot_of_machine(), std::move(drives)};
 }
 
 // One for each shard that serves VDIs. They keep unused what a write-back returns: it is wanted again at once. One
@@ -104,9 +86,13 @@ struct Loop::Impl final : ShardDriver::Thread {
     if (options.data_port)
       datagrams.emplace(io, node, effects, pool, options.data_port, options.node.lease, ~options.random_seed);
   }
-  ~Impl() { inspector.close(); }
+  ~Impl() {
+    inspector.close();
+    close_drives();  // their threads refer to the other members
+  }
   NodeOptions node_options() {
     if (!options.vhost.directory.empty()) options.node.vhost_sockets = &guests;
+    options.node.boot = mark.number();
     return options.node;
   }
 
@@ -115,26 +101,15 @@ struct Loop::Impl final : ShardDriver::Thread {
   void settle();
   void perform(Effects& performing) override;
   void on_store_order(const LoopOrder& order) override;
-  bool disks_pending() const override;
-  void poll_disks(std::vector<DiskDone>& done, std::size_t budget) override;
   void send_datagrams() override {
     if (datagrams) datagrams->flush();
   }
-  std::expected<void, std::string> open_disk(std::uint8_t number, Drive&& found, bool follows_cluster = true);
-  std::expected<void, std::string> add_disk(std::uint8_t number, const DiskDriverOptions& driver,
-                                            std::shared_ptr<DataDirectory> directory);
-  std::expected<void, std::string> open_cache();
-  WorkerThread& worker(ShardIndex index);
+  void start_workers();
   void watch_disks();
-  std::expected<void, std::string> plug(const Effects::Attach& wanted);
-  void attach(const Effects::Attach& wanted);
-  void detach(std::uint8_t number);
-  void drop_retired();
+  void close_drives();
   void watch_space();
   void watch_signals();
   void watch_harmless_signals();
-  void follow_device_size(std::uint8_t number, OpenDisk& disk);
-  void update_space();
   void watch_joining();
   void watch_keys();
   void tell_trust();
@@ -143,6 +118,7 @@ struct Loop::Impl final : ShardDriver::Thread {
 
   LoopOptions options;
   Log log;
+  BootMark mark = read_boot_mark(options);
   HugePages huge_pages;
   // Connections that end with the loop leave their handlers, and with them their buffers, to `io`.
   std::deque<BufferPool> pools = make_pools(options, huge_pages);
@@ -152,16 +128,17 @@ struct Loop::Impl final : ShardDriver::Thread {
   std::unique_ptr<Watchdog> watchdog;                          // until everything else is gone
   Reactor reactor{io, options.disk.engine != DiskEngineKind::threads};
   Effects effects;
-  std::unique_ptr<CacheDirectory> cache;
-  std::map<std::uint8_t, std::shared_ptr<OpenDisk>> disks;  // by FileId::disk
-  std::vector<std::shared_ptr<OpenDisk>> retired;           // not used any more, and something is still under way
+  ShardDisks disks{reactor, pool, inboxes.front().bell, log, options.poll};
   VhostDriver guests{io, effects, options.vhost};
   Node node;
   StreamDriver streams;
   std::optional<DatagramDriver> datagrams;  // the data plane, if there is one
-  ShardDriver shard{{*this, node, effects, reactor, streams, guests, inboxes, log}, 0, options.poll};
-  std::map<ShardIndex, WorkerThread> workers;  // one that only runs stores starts with its first
-  bool worker_hangs = false;
+  NodeDrives drives{{options, node, effects, reactor, disks, mark, log}};
+  ShardDriver shard{{*this, node, effects, reactor, streams, guests, disks, inboxes, log}, 0, options.poll};
+  std::map<ShardIndex, WorkerThread> workers;
+  Time first_drive_delay = 0;  // in a worker, as it told last
+  Latencies worker_syncs;      // likewise
+  bool drive_hangs = false;    // at the end
   asio::steady_timer space_timer{io}, stop_timer{io};
   asio::signal_set signals{io, SIGTERM, SIGINT}, harmless_signals{io, SIGHUP, SIGUSR1, SIGUSR2};
   bool stopping = false;
@@ -169,7 +146,6 @@ struct Loop::Impl final : ShardDriver::Thread {
   bool told_secure = false;                  // to the inspector
   int joining_told_in = joining_patience;    // seconds
   int exit_code = -1;                        // -1: goes on
-  bool after_error = false;                  // see BootMark
   secure::KeyWatch key_watch{"node " + to_string(options.node.address), options.key_paths, options.keys,
                              [this](const std::string& text) { log.warning(text); }};
   ServiceManager manager;
@@ -180,8 +156,7 @@ struct Loop::Impl final : ShardDriver::Thread {
 };
 
 std::expected<void, std::string> Loop::Impl::open() {
-  const std::string journal =
-      options.disk.journal_directory.empty() ? options.disk.directory + "/journal" : options.disk.journal_directory;
+  const std::string journal = journal_directory_of(options.disk);
   if (auto ok = check_identity(options.disk.directory, journal); !ok) return ok;
   if (auto ok = prepare_file_systems(options.disk.directory, journal, log); !ok) return ok;
   const std::size_t least_files =
@@ -197,14 +172,9 @@ std::expected<void, std::string> Loop::Impl::open() {
   auto image = open_store(options.disk.directory, journal, first, log);
   if (!image) return std::unexpected(std::move(image.error()));
   options.disk.image = std::move(*image);
-  options.disk.ring = reactor.ring();
+  options.disk.after_error = mark.after_error();
   if (!options.drives.layout) options.disk.tree_wanted = std::make_shared<std::atomic<bool>>();
-  if (auto ok = add_disk(0, options.disk, {}); !ok) return ok;
-  if (auto ok = open_cache(); !ok) return ok;
-  for (auto& [number, found] : options.further_disks)
-    if (auto ok = open_disk(number, std::move(found)); !ok) return ok;
-  // These drives have shared out the open files, so one that is plugged later gets only a few.
-  options.disk.max_open_files = std::min(options.disk.max_open_files, DiskDriverOptions().max_open_files);
+  if (auto ok = drives.open(); !ok) return ok;
   if (auto ok = streams.listen(options.client, Service::client); !ok) return ok;
   if (options.listen_peers) {
     Endpoint peer = options.client;
@@ -219,16 +189,12 @@ std::expected<void, std::string> Loop::Impl::open() {
         !ok)
       return ok;
   if (options.loops > 1) log.info(fmt::format("shards that serve VDIs: {}", options.node.shards));
-  log.debug(fmt::format("I/O engine: {}", disks.at(0)->driver->engine_name()));
   return {};
 }
 
 int Loop::Impl::run() {
   watchdog = make_shard_watchdog(options.node);
-  for (ShardIndex index = 1; index < options.node.shards; ++index) {
-    WorkerThread& started = worker(index);
-    if (cache) started.give(cache_file.disk, {*disks.at(cache_file.disk)->for_store, nullptr});
-  }
+  start_workers();
   watch_signals();
   watch_harmless_signals();
   watch_space();
@@ -258,10 +224,9 @@ int Loop::Impl::run() {
   log.tell_left_out(true);
   log.flush();
   // Whoever waits for a disk that hangs waits for ever, and so would everybody who is connected.
-  const auto hangs = [](const std::shared_ptr<OpenDisk>& each) { return each->driver->oldest() >= hung_disk; };
-  if (std::ranges::any_of(retired, hangs) || worker_hangs ||
-      std::ranges::any_of(disks, [&](const auto& each) { return hangs(each.second); }))
-    end_at_once("", exit_code);
+  const Time delay = std::max(disks.health()[0].oldest, first_drive_delay);
+  if (std::chrono::nanoseconds(delay) >= hung_disk) end_at_once("", exit_code);
+  if (exit_code == 0) close_drives();
   return exit_code;
 }
 
@@ -270,7 +235,7 @@ void Loop::Impl::settle() {
   shard.take_turn();
   if (const Tenure tenure = node.tenure(); tenure != inspector.tenure()) inspector.set_tenure(tenure);
   if (!node.fatal().empty()) {
-    remove_boot_mark(options.disk.directory);
+    mark.note_error();
     shard.perform();  // the log says why
     if (options.node.security.node != 0 && exit_code != exit_gave_up)
       log.warning(
@@ -280,114 +245,34 @@ void Loop::Impl::settle() {
     return;
   }
   if (node.stopped() && exit_code < 0) {
+    if (has_stopped_cleanly(node.status(steady_now()))) mark.note_clean_stop();
     log.info("stopped");
     exit_code = 0;
-    return;
   }
-  for (const auto& [number, each] : disks) each->arm(shard);
 }
 
 // --- Other shards
 
-WorkerThread& Loop::Impl::worker(ShardIndex index) {
-  return workers.try_emplace(index, options, index, index < pools.size() ? pools[index] : pool, inboxes, log)
-      .first->second;
+void Loop::Impl::start_workers() {
+  for (std::size_t index = 1; index < inboxes.size(); ++index) {
+    const bool serves_vdis = index < pools.size();
+    workers.try_emplace(static_cast<ShardIndex>(index), options, static_cast<ShardIndex>(index),
+                        serves_vdis ? pools[index] : pool, inboxes, log,
+                        serves_vdis ? drives.take_access(cache_file.disk) : std::nullopt);
+  }
 }
 
 void Loop::Impl::on_store_order(const LoopOrder& order) {
-  const auto at = disks.find(order.disk);
-  if (at == disks.end() || !at->second->for_store) return;
-  OpenDisk& disk = *at->second;
-  worker(order.loop).give(order.disk, {*std::exchange(disk.for_store, {}), disk.directory, after_error});
+  if (auto access = drives.take_access(order.disk)) workers.at(order.loop).give(order.disk, std::move(*access));
 }
 
 // --- Disks
 
-void Loop::Impl::poll_disks(std::vector<DiskDone>& done, std::size_t budget) {
-  for (const auto& [number, each] : disks) each->driver->poll(done, budget);
-}
-
-bool Loop::Impl::disks_pending() const {
-  return std::ranges::any_of(disks, [](const auto& each) { return each.second->driver->pending(); });
-}
-
-std::expected<void, std::string> Loop::Impl::open_disk(std::uint8_t number, Drive&& found, bool follows_cluster) {
-  DiskDriverOptions driver = options.disk;
-  driver.directory = found.path();
-  driver.journal_directory.clear();
-  driver.image = std::move(found.image);
-  if (!follows_cluster) driver.tree_wanted.reset();
-  driver.key = std::move(found.key);
-  if (auto ok = add_disk(number, driver, std::move(found.directory)); !ok) return ok;
-  update_space();
-  return {};
-}
-
-// Its label, and the cluster's log, stay with this loop. So a store in another one has a driver of its own.
-std::expected<void, std::string> Loop::Impl::add_disk(std::uint8_t number, const DiskDriverOptions& driver,
-                                                      std::shared_ptr<DataDirectory> directory) {
-  auto made = DiskDriver::create(driver, pool, log);
-  if (!made) return std::unexpected(std::move(made.error()));
-  auto disk = std::make_shared<OpenDisk>(io, std::move(*made), driver.directory, std::move(directory));
-  disk->for_store = driver;
-  if (after_error) disk->driver->rescue_cached_pages();
-  disk->image = driver.image;
-  if (driver.image) node.use_extents(number, driver.image->label().sizes);
-  disks[number] = std::move(disk);
-  return {};
-}
-
-std::expected<void, std::string> Loop::Impl::open_cache() {
-  if (!options.node.cache_in_file) return {};
-  auto opened = CacheDirectory::open(options.cache_directory);
-  if (!opened) return std::unexpected(std::move(opened.error()));
-  cache = std::move(*opened);
-  DiskDriverOptions driver = options.disk;
-  driver.directory = options.cache_directory;
-  driver.image.reset();
-  driver.in_place = false;  // the node goes on when that disk hangs
-  return add_disk(cache_file.disk, driver, {});
-}
-
-std::expected<void, std::string> Loop::Impl::plug(const Effects::Attach& wanted) {
-  for (const auto& [number, each] : disks)
-    if (std::string overlap = overlap_of(wanted.path, each->path); !overlap.empty()) return std::unexpected(overlap);
-  // Made here it would be on another disk than is meant, if that one is not mounted.
-  if (struct stat there{}; !names_device(wanted.path) && ::stat(wanted.path.c_str(), &there) != 0)
-    return std::unexpected(wanted.path + " does not exist: mount the drive, and create the directory on it");
-  const auto drive_options = plug_options(wanted.path, wanted.setup, options.drives);
-  if (!drive_options) return std::unexpected(drive_options.error());
-  auto found = open_data_drive(wanted.path, *drive_options, log);
-  if (!found) return std::unexpected(std::move(found.error()));
-  return open_disk(wanted.number, std::move(*found), !drive_options->layout);
-}
-
-void Loop::Impl::attach(const Effects::Attach& wanted) {
-  const auto plugged = plug(wanted);
-  node.on_attached(steady_now(), wanted.number, plugged ? "" : plugged.error(), effects);
-}
-
-void Loop::Impl::detach(std::uint8_t number) {
-  const auto at = disks.find(number);
-  if (at == disks.end()) return;
-  retired.push_back(std::move(at->second));
-  disks.erase(at);
-  drop_retired();
-}
-
-void Loop::Impl::drop_retired() {
-  std::erase_if(retired, [](const std::shared_ptr<OpenDisk>& each) {
-    std::vector<DiskDone> dropped;
-    each->driver->poll(dropped, 0);
-    if (each->driver->in_flight() > 0) return false;
-    each->event.close();
-    // The node has refused a new drive, perhaps an empty mount point: give the space back.
-    if (each->directory && each->image && !each->image->is_gone() && !has_identity(each->path) &&
-        each->image->is_blank(FileKind::journal))
-      (void)wipe_extent_directory(each->path);
-    each->directory.reset();
-    return true;
-  });
+void Loop::Impl::close_drives() {
+  if (watchdog) watchdog->beat();
+  for (auto& [index, thread] : workers) thread.begin_stop();
+  drive_hangs |= !drives.close_all();
+  for (auto& [index, thread] : workers) drive_hangs |= !thread.stop();
 }
 
 void Loop::Impl::perform(Effects& performing) {
@@ -395,10 +280,8 @@ void Loop::Impl::perform(Effects& performing) {
   if (node.state().secure != told_secure) tell_trust();
   if (const auto& wanted = options.disk.tree_wanted; wanted && *wanted != node.state().tree)
     *wanted = node.state().tree;
-  for (DiskOp& op : performing.disk)
-    if (const auto at = disks.find(op.file.disk); at != disks.end()) at->second->driver->start(std::move(op));
-  for (const Effects::Attach& wanted : performing.attach) attach(wanted);
-  for (const std::uint8_t number : performing.detach) detach(number);
+  for (const Effects::Attach& wanted : performing.attach) drives.plug(wanted);
+  for (const std::uint8_t number : performing.detach) drives.close(number);
   if (datagrams) {
     for (const StreamId id : performing.keys) datagrams->add_key(id);
     for (const StreamId id : performing.ended_keys) datagrams->end_key(id);
@@ -415,63 +298,21 @@ void Loop::Impl::perform(Effects& performing) {
   }
 }
 
-// A file grows only at the start, because its new space must be allocated first.
-void Loop::Impl::follow_device_size(std::uint8_t number, OpenDisk& disk) {
-  const std::uint64_t size = disk.image->size();
-  // The new label is written on this thread, which must not wait for a slow drive.
-  const Time oldest = std::max(static_cast<Time>(disk.driver->oldest().count()), disk.of_store.oldest);
-  if (disk.device_bytes == size || oldest > milliseconds(100) || steady_now() < disk.grow_after) return;
-  if (const auto ok = take_new_space(*disk.image, log); !ok) {
-    disk.grow_after = steady_now() + seconds(600);
-    return log.warning(ok.error());
-  }
-  disk.device_bytes = size;
-  node.use_extents(number, disk.image->label().sizes);
-}
-
-void Loop::Impl::update_space() {
-  std::vector<std::uint8_t> dead;  // nobody may write there for hours, so nothing else would tell
-  for (const auto& [number, each] : disks) {
-    if (number == cache_file.disk) continue;
-    if (each->image && each->image->is_device()) follow_device_size(number, *each);
-    const auto space = each->space();
-    if (!space || (each->directory && each->directory->was_replaced())) {
-      if (number == 0 && each->image) log.error(each->image->path() + " was deleted, replaced or truncated");
-      dead.push_back(number);
-      continue;
-    }
-    node.set_store_name(number, layout_name(each->image ? StoreLayout::extent : layout_of(each->path)));
-    node.set_space(space->free, space->total, number, space->free_inodes);
-    const bool short_of_inodes =
-        space->limited_by_inodes && space->free < std::max(space->total / 10, 2 * options.node.reserve_bytes);
-    if (!std::exchange(each->short_of_inodes, short_of_inodes) && short_of_inodes)
-      log.warning(fmt::format("the file system of {} is running out of inodes: there are enough for {} more objects",
-                              each->path, space->free_inodes / inodes_per_object));
-  }
-  for (const std::uint8_t number : dead)
-    if (number != 0 || options.disk.image)
-      node.set_disk_delay(steady_now(), options.node.disk_patience, effects, number);
-}
-
 void Loop::Impl::watch_disks() {
-  worker_hangs = false;
-  for (auto& [index, thread] : workers) {
-    for (const auto& [disk, health] : thread.look()) {
-      worker_hangs = worker_hangs || std::chrono::nanoseconds(health.oldest) >= hung_disk;
-      if (const auto at = disks.find(disk); at != disks.end()) at->second->of_store = health;
+  std::map<std::uint8_t, Time> delays;
+  worker_syncs = {};
+  for (auto& [index, thread] : workers)
+    for (const auto& [number, health] : thread.look()) {
+      delays[number] = std::max(delays[number], health.oldest);
+      worker_syncs += health.syncs;
     }
-  }
-  for (const auto& [number, each] : disks) {
-    const Time oldest = std::max(static_cast<Time>(each->driver->oldest().count()), each->of_store.oldest);
-    if (number != cache_file.disk) node.set_disk_delay(steady_now(), oldest, effects, number);
-  }
+  first_drive_delay = delays[0];
+  drives.watch(delays);
 }
 
 void Loop::Impl::watch_space() {
   node.set_wall_clock(steady_now(), wall_clock_now());
-  update_space();
   watch_disks();
-  drop_retired();
   log.tell_left_out();
   watch_joining();
   watch_keys();
@@ -525,7 +366,8 @@ void Loop::Impl::tell_manager() {
 void Loop::Impl::answer(const Inspector::Answer& answer) {
   NodeMetrics metrics = node.metrics(steady_now());
   metrics.payload_limit = options.memory;
-  for (const auto& [number, each] : disks) (metrics.disk_syncs += each->driver->syncs()) += each->of_store.syncs;
+  metrics.disk_syncs += worker_syncs;
+  for (const auto& [number, health] : disks.health()) metrics.disk_syncs += health.syncs;
   if (datagrams) {
     const datagram::Counters c = datagrams->counters();
     metrics.datagrams = {c.sent, c.received, c.lost, c.damaged + c.strange};
@@ -579,14 +421,13 @@ Loop::~Loop() {
 }
 
 std::expected<std::unique_ptr<Loop>, std::string> Loop::create(LoopOptions options, Log log) {
-  const BootMark mark = boot_mark(options.disk.directory);
-  options.node.boot ^= mark.number;
   auto impl = std::make_unique<Impl>(std::move(options), std::move(log));
-  impl->after_error = mark.is_new;
   if (auto opened = impl->open(); !opened) return std::unexpected(std::move(opened.error()));
   return std::make_unique<Loop>(std::move(impl));
 }
 
 int Loop::run() { return impl_->run(); }
+
+bool Loop::has_hung_drive() const { return impl_->drive_hangs; }
 
 }  // namespace sd::runtime

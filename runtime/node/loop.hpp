@@ -66,7 +66,10 @@ class Loop {
   // operations may still be in flight and destruction may wait for them: leave the process at once.
   //
   // SIGHUP opens the log file anew; SIGUSR1 and SIGUSR2 leave a line in it.
+  // Throws std::system_error if a thread cannot be started; leave the process then too.
   int run();
+  // After `run` has returned 0: all drives are closed but this one. Leave the process without destroying the loop.
+  bool has_hung_drive() const;
 
   struct Impl;
   explicit Loop(std::unique_ptr<Impl> impl);

@@ -58,22 +58,23 @@ void ShardDriver::wait() {
       poll_sockets_at_ = now + socket_poll_interval;
       if (at_.reactor.poll()) return polling_.waited(now - began);
     }
-    if (at_.shard.guests_have_work() || has_messages()) return polling_.waited(now - began);
+    if (at_.shard.guests_have_work() || has_messages() || at_.disks.pending()) return polling_.waited(now - began);
   }
   sleep();
   polling_.waited(steady_now() - began);
 }
 
 void ShardDriver::sleep() {
-  if (!inbox_.from.empty()) {
+  const bool has_senders = !inbox_.from.empty() || at_.disks.has_threads();
+  if (has_senders) {
     watch_bell();
     inbox_.bell.set_asleep(true);
   }
-  if (!has_messages() && at_.shard.let_guests_sleep())
+  if (!has_messages() && !at_.disks.pending() && at_.shard.let_guests_sleep())
     at_.reactor.wait(deadline_);
   else
     at_.reactor.poll();
-  if (!inbox_.from.empty()) inbox_.bell.set_asleep(false);
+  if (has_senders) inbox_.bell.set_asleep(false);
 }
 
 void ShardDriver::watch_bell() {
@@ -135,34 +136,35 @@ void ShardDriver::take_turn() {
   if (at_.shard.guests_have_work()) at_.shard.poll_guests(steady_now(), at_.effects);
   for (;;) {
     perform();
-    if (at_.thread.disks_pending()) {  // the other replicas write while this one does
+    if (at_.disks.pending()) {  // the other replicas write while this one does
       at_.guests.send_interrupts();
       at_.streams.send();
       at_.thread.send_datagrams();
     }
-    at_.thread.poll_disks(done_, disk_budget);
+    at_.disks.poll(done_, disk_budget);
     if (!done_.empty()) {
       at_.shard.on_disk(steady_now(), done_, at_.effects);
       done_.clear();
     } else if (!receive_messages()) {
       flush();
-      if (at_.effects.empty() && !at_.thread.disks_pending()) break;
+      if (at_.effects.empty() && !at_.disks.pending()) break;
     }
     if (steady_now() - began > (at_.shard.has_quiet_guests() ? shared_turn_limit : turn_limit)) {
       perform();
       flush();
-      work_left_ = !at_.effects.empty() || at_.thread.disks_pending();
+      work_left_ = !at_.effects.empty() || at_.disks.pending();
       break;
     }
   }
   send_messages();
-  deadline_ = std::min(at_.shard.next_deadline(), unsent_ ? began + full_mailbox_retry : never);
+  deadline_ = std::min({at_.shard.next_deadline(), at_.disks.arm(), unsent_ ? began + full_mailbox_retry : never});
 }
 
 void ShardDriver::perform() {
   send_messages();
   if (at_.effects.empty()) return;
   at_.effects.swap(performing_);  // what the shard adds meanwhile is for the next round
+  for (DiskOp& op : performing_.disk) at_.disks.start(std::move(op));
   at_.thread.perform(performing_);
   for (const LogLine& line : performing_.log) at_.log.write(line.level, line.text);
   for (const StreamId id : performing_.output) at_.streams.note_output(id);

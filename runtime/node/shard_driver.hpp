@@ -3,6 +3,7 @@
 #include <deque>
 
 #include "core/node/shards/messages.hpp"
+#include "runtime/node/shard_disks.hpp"
 #include "runtime/node/stream_driver.hpp"
 #include "runtime/os/mailbox.hpp"
 #include "runtime/os/polling.hpp"
@@ -30,9 +31,8 @@ class ShardDriver {
     // Each LoopOrder that opens or closes a store, before shard 0 sends it and before its worker gets it. The first may
     // happen more than once.
     virtual void on_store_order(const LoopOrder& order) = 0;
-    virtual void perform(Effects& effects) = 0;  // all but the log, and the output, end and resumption of sockets
-    virtual bool disks_pending() const = 0;
-    virtual void poll_disks(std::vector<DiskDone>& done, std::size_t budget) = 0;
+    virtual void perform(
+        Effects& effects) = 0;  // all but the log, disk operations, and the output, end and resumption of sockets
     virtual void send_datagrams() {}
 
    protected:
@@ -46,6 +46,7 @@ class ShardDriver {
     Reactor& reactor;
     StreamDriver& streams;
     VhostDriver& guests;
+    ShardDisks& disks;
     ShardInboxes& inboxes;
     const Log& log;
   };
@@ -59,7 +60,6 @@ class ShardDriver {
   // without waiting, or others need a turn.
   void take_turn();
   void perform();
-  void wake_by(Time time) { deadline_ = std::min(deadline_, time); }  // for the next `wait`
 
  private:
   bool has_messages() const;

@@ -82,7 +82,8 @@ void Uring::wait(timespec timeout) {
 void Uring::enter(unsigned completions) {
   do {
     const int n = ::io_uring_submit_and_wait(ring_.get(), std::exchange(completions, 0));
-    SD_ASSERT(n >= 0 || n == -EINTR || n == -EAGAIN || n == -EBUSY, "the kernel takes well-formed submissions");
+    SD_ASSERT(n >= 0 || n == -EINTR || n == -EAGAIN || n == -EBUSY || n == -ENOMEM,
+              "the kernel takes well-formed submissions");
   } while (has_new_entries());
 }
 

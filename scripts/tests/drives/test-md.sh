@@ -69,7 +69,7 @@ check "objects lie on both" eval "wait_until 20 'write-back' holds_some '$(node_
 
 threads() { cat /proc/"$(node_pid 2)"/task/*/comm | grep -c "$1"; }
 check "node 2 has several shards" test "$(threads sheep-shard)" -gt 0
-[[ -n $SD_STORE ]] || check "and a thread for the file store of its data drive" test "$(threads sheep-loop)" = 1
+check "and threads for its data drive" test "$(threads sheep-drive)" -gt 0
 
 phase "A cache on a disk"
 coded() { qemu-io -f raw "${@/#/-c}" "$(nbd_uri 1 coded)"; }
