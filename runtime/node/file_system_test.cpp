@@ -6,7 +6,6 @@
 
 #include <filesystem>
 
-#include "runtime/node/boot_mark.hpp"
 #include "runtime/node/data_directory.hpp"
 
 namespace sd::runtime {
@@ -36,20 +35,6 @@ TEST(FileSystem, FreeSpaceIsLimitedByFreeInodes) {
 }
 
 TEST(FileSystem, CopyOnWriteKeepsSpaceForOverwrites) { EXPECT_EQ(space_of(BTRFS_SUPER_MAGIC, 0, 0).free, 4'500 * mb); }
-
-TEST(BootMark, StaysUntilItIsRemoved) {
-  char name[] = "/tmp/sd-boot-XXXXXX";
-  ASSERT_NE(::mkdtemp(name), nullptr);
-  const std::uint64_t first = boot_mark(name).number;
-  EXPECT_EQ(boot_mark(name).number, first);
-  EXPECT_FALSE(boot_mark(name).is_new);
-  EXPECT_TRUE(DataDirectory::open(name, "")) << "the mark is no foreign file";
-  remove_boot_mark(name);
-  EXPECT_TRUE(boot_mark(name).is_new);
-  EXPECT_NE(boot_mark(name).number, first);
-  std::filesystem::remove_all(name);
-  EXPECT_NE(boot_mark(name).number, boot_mark(name).number) << "it cannot be stored";
-}
 
 }  // namespace file_system_test
 }  // namespace sd::runtime

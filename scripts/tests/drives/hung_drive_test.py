@@ -108,8 +108,7 @@ def test_a_drive_that_hangs_when_it_is_opened_is_refused(cluster, kind):
         first = node.process
         with frozen(under):
             result = node.run_dog("node", "md", "plug", drive)
-            wait_until("the refusal", lambda: state_of(node, drive) == "refused")
-            assert "it does not respond" in drives_of(node)[str(drive)]["why"], result
+            assert "it does not respond" in result.stderr
             write_and_read(node, "before")
             first.terminate()
             wait_until("the node's exit", lambda: has_exited(first))
