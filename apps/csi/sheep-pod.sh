@@ -37,8 +37,7 @@ may_found() {
 
 # Without --force, the cluster refuses a second format with exit code 3.
 format_once() {
-  local options=(--nodes "${#addresses[@]}" ${SHEEPDOG_CLUSTER_KEY:+--secure})
-  (( ${#addresses[@]} < 3 )) || options+=(--min-copies 2)
+  local options=(--nodes "${#addresses[@]}" --min-copies auto ${SHEEPDOG_CLUSTER_KEY:+--secure})
   while sleep 1 && kill -0 $$; do
     if ask "$HOST_IP" cluster info | jq -e .formatted >/dev/null; then return; fi
     ask "$HOST_IP" cluster format "${options[@]}" || :

@@ -79,7 +79,10 @@ std::string Client::origin_note() const {
 client::ResponseResult Client::send(const client::SdRequest& request, std::string_view data, bool retry) {
   using Kind = runtime::ClusterError::Kind;
   auto reply = cluster().call(request, data, {.timeout_ms = retry ? timeout_s() * 1000 : 0});
-  if (reply) return std::move(*reply);
+  if (reply) {
+    options_.spare_watch->on_done(request);
+    return std::move(*reply);
+  }
   const runtime::ClusterError& error = reply.error();
   if (error.code) throw_rejection(*error.code, error.message);
   if (error.kind == Kind::no_reply)

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "apps/dog/vdi/spare_watch.hpp"
 #include "core/api/protocol.hpp"
 #include "core/compat/report.hpp"
 #include "core/compat/vdi_listing.hpp"
@@ -40,6 +41,7 @@ struct Options {
   bool json = false;
   bool verbose = false;
   int timeout_s = 30;
+  std::shared_ptr<SpareWatch> spare_watch = std::make_shared<SpareWatch>();  // of all clients of the command
 };
 
 // Null: the options name none. Throws CommandError.

@@ -343,6 +343,7 @@ int run(int argc, char** argv) {
     std::ranges::reverse(words);  // as the parser wants them
     app.parse(std::move(words));
     if (std::fflush(stdout) != 0) throw CommandError(exit_code::system, "cannot write to standard output");
+    options.spare_watch->warn(client);
     return exit_code::ok;
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app.exit(error);  // --help, --version

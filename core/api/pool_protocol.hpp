@@ -2,6 +2,7 @@
 // is Success. Lists work at every format level; changes need level 4. For the traits see protection_protocol.hpp.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -47,10 +48,12 @@ struct PoolEntry {
   std::uint64_t vdis = 0, snapshots = 0;     // without hidden names
   std::uint64_t degraded = 0;                // VDIs and snapshots, hidden names included
   std::vector<PoolNode> nodes = {};
+  bool durable_writes = false;
   static void fields(auto& s, auto&& f) {
     f(s.id, s.name, s.node_class, s.domain, s.copies, s.policy, s.quota, s.provisioned, s.vdis, s.snapshots, s.degraded,
       s.nodes);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(13)(s.durable_writes); }
 };
 struct PoolReport {
   std::vector<PoolEntry> pools;  // the default pool first
@@ -68,9 +71,11 @@ struct PoolSet {
   std::uint8_t copies = 0, policy = 0;
   std::uint64_t quota = 0;
   bool dry_run = false;
+  std::optional<bool> durable_writes = {};
   static void fields(auto& s, auto&& f) {
     f(s.name, s.create, s.node_class, s.domain, s.copies, s.policy, s.quota, s.dry_run);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(9)(s.durable_writes); }
 };
 struct PoolSetPreview {
   bool moves_data = false;

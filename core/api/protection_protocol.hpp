@@ -35,12 +35,13 @@ struct VdiDetailsEntry {
   std::string shared_pool = {};  // another pool on whose data it depends; or empty
   std::uint64_t charged = 0;     // see cluster::Charge
   cluster::IoLimits limits = {};
-  std::uint64_t token = 0;  // see cluster::VdiProperties
+  std::uint64_t token = 0;                                   // see cluster::VdiProperties
+  bool durable_writes = false, pool_durable_writes = false;  // its own setting, and its pool's
   static void fields(auto& s, auto&& f) {
     f(s.identity, s.vid, s.created_s, s.is_protected, s.read_only, s.pool_id, s.pool, s.next_pool, s.shared_pool,
       s.charged, s.limits);
   }
-  static void tagged_fields(auto& s, auto& f) { f.at(12)(s.token); }
+  static void tagged_fields(auto& s, auto& f) { f.at(12)(s.token, s.durable_writes, s.pool_durable_writes); }
 };
 struct VdiDetailsPage {
   std::vector<VdiDetailsEntry> entries;

@@ -169,7 +169,7 @@ struct VdiPins {  // -> Data(PinPage)
 struct SetMinCopies {  // -> Success
   static constexpr std::uint32_t number = 1280;
   std::string name;
-  std::uint8_t replicas = 0;  // copies or strips; 0 removes the floor
+  std::uint8_t replicas = 0;  // copies or strips, or cluster::auto_min_copies; 0 removes the floor
   static void fields(auto& s, auto&& f) { f(s.name, s.replicas); }
 };
 struct GetMinCopies {  // -> Data(MinCopiesReport)
@@ -289,8 +289,11 @@ struct FlattenReport {
 struct MinCopiesReport {
   std::uint8_t replicas = 0;  // copies or strips that must acknowledge a write
   bool strips = false;
-  bool own = false;  // set for this VDI, or for the cluster; otherwise inherited or the default
+  bool own = false;        // set for this VDI, or for the cluster; otherwise inherited or the default
+  bool automatic = false;  // it follows the redundancy
+  bool no_spare = false;   // see cluster::leaves_no_spare; of the cluster, for new VDIs in the default pool
   static void fields(auto& s, auto&& f) { f(s.replicas, s.strips, s.own); }
+  static void tagged_fields(auto& s, auto& f) { f.at(4)(s.automatic, s.no_spare); }
 };
 
 }  // namespace sd::client

@@ -22,6 +22,7 @@
 #include "core/cluster/schedules.hpp"
 #include "core/cluster/scrub_position.hpp"
 #include "core/cluster/sidelining.hpp"
+#include "core/cluster/storage_loss.hpp"
 #include "core/cluster/trash.hpp"
 #include "core/cluster/vdi_properties.hpp"
 
@@ -288,7 +289,10 @@ struct SetWeights {
 struct LoseDisk {
   NodeId id = 0;
   Incarnation incarnation = 0;
+  // Begins no epoch, and only records what the member still lacks. From storage_loss_level on.
+  std::optional<StorageLoss> report = {};
   static void fields(auto& c, auto& f) { f(c.id, c.incarnation); }
+  static void tagged_fields(auto& c, auto& f) { f.at(3)(c.report); }
 };
 
 // All members can do this level, and it holds from now on. Refused with not_enough_nodes while one cannot, up or down.
@@ -297,7 +301,8 @@ struct RaiseLevel {
   static void fields(auto& c, auto& f) { f(c.level); }
 };
 
-// The floor on redundancy (min_copies.hpp) of a VDI, or with vid 0 of the cluster. `copies` 0 removes it.
+// The floor on redundancy (min_copies.hpp) of a VDI, or with vid 0 of the cluster. `copies` 0 removes it, and
+// auto_min_copies makes it follow each VDI's redundancy.
 struct SetMinCopies {
   DiskId disk;
   std::uint8_t copies = 0;

@@ -22,31 +22,39 @@ const RingMember* ring_member_of(const EpochRecord& record, NodeId id) {
 
 struct EpochZones {
   std::size_t all = 0;
-  std::size_t impaired = 0;  // with a node that may lack the writes of the epoch
+  std::size_t away = 0;      // with a node that did not take the writes of the epoch, or cannot supply them now
+  std::size_t impaired = 0;  // those, and those with a node that may have lost unflushed writes since
+  bool all_present = true;   // every node that took its writes can supply them
   std::uint64_t end = 0;     // log index at which the next epoch began
 };
 
-// `next` is null for the current period. A node that restarted may have lost writes or a drive. A period that changes
-// nothing on the ring may report a failed drive.
-EpochZones zones_of_epoch(const EpochRecord& view, const EpochRecord* next) {
-  std::set<std::uint32_t> all, impaired;
+// `next` is null for the current period. A period that changes nothing on the ring may report a failed drive.
+EpochZones zones_of_epoch(const State& state, const EpochRecord& view, const EpochRecord* next) {
+  std::set<std::uint32_t> all, away, impaired;
+  bool all_present = true;
   for (const RingMember& member : view.members) {
     all.insert(member.zone);
-    const RingMember* later = next ? ring_member_of(*next, member.id) : nullptr;
-    if (!member.up || (later && later->incarnation != member.incarnation)) impaired.insert(member.zone);
+    const bool present = next ? presence_of(state, view, member) == Presence::present : member.up;
+    all_present = all_present && (present || !member.up);
+    if (!present) away.insert(member.zone);
+    const auto has_changed = [&] {
+      return !state.is_up(member.id, member.incarnation) || state.member(member.id)->changed_at > view.log_index;
+    };
+    if (!present || (next && has_changed())) impaired.insert(member.zone);
   }
-  if (SD_BUG(count_nodes_as_zones)) return {view.members.size(), impaired.size(), UINT64_MAX};
+  if (SD_BUG(count_nodes_as_zones)) return {view.members.size(), away.size(), impaired.size(), true, UINT64_MAX};
   const std::size_t failed_drives = next && next->members == view.members ? 1 : 0;
-  return {all.size(), std::max(impaired.size(), failed_drives), next ? next->log_index : UINT64_MAX};
+  return {all.size(), away.size(), std::max(impaired.size(), failed_drives), all_present,
+          next ? next->log_index : UINT64_MAX};
 }
 
 class CopyCounter {
  public:
-  CopyCounter(const State& state, PoolId pool, Horizon horizon, bool awaits_nodes) : awaits_nodes_(awaits_nodes) {
+  CopyCounter(const State& state, PoolId pool, Horizon horizon) {
     const std::vector<EpochRecord> history = history_of(state, pool);
     const std::size_t count = history.size();
     for (std::size_t i = horizon == Horizon::now ? 0 : count - 1; i < count; ++i)
-      epochs_.push_back(zones_of_epoch(history[i], i + 1 < count ? &history[i + 1] : nullptr));
+      epochs_.push_back(zones_of_epoch(state, history[i], i + 1 < count ? &history[i + 1] : nullptr));
   }
 
   // Of the entry's own objects. Periods that ended up to this log index do not count.
@@ -66,14 +74,14 @@ class CopyCounter {
     for (std::size_t i = epochs_.size(); i-- > 0;) {
       const std::size_t placed = std::min<std::size_t>(wanted.size(), epochs_[i].all);
       std::size_t left = placed - std::min(placed, epochs_[i].impaired);
-      // Past writes were acknowledged by enough nodes to read them, and none of those is awaited.
-      if (i + 1 < epochs_.size() && !awaits_nodes_) left = std::max<std::size_t>(left, wanted.data);
+      // Past writes were acknowledged by enough nodes to read them, and a restart alone makes no object unreadable.
+      const std::size_t readable = epochs_[i].all_present ? wanted.data : placed - std::min(placed, epochs_[i].away);
+      if (i + 1 < epochs_.size()) left = std::max(left, std::min<std::size_t>(readable, wanted.data));
       fewest[i] = std::min(static_cast<std::uint8_t>(left), fewest[i + 1]);
     }
     return fewest;
   }
 
-  bool awaits_nodes_;
   std::vector<EpochZones> epochs_;
   std::map<std::pair<std::uint8_t, std::uint8_t>, std::vector<std::uint8_t>> fewest_;
 };
@@ -86,8 +94,7 @@ std::optional<Shortfall> worse_shortfall(const std::optional<Shortfall>& a, cons
 
 class Shortfalls {
  public:
-  Shortfalls(const State& state, Horizon horizon)
-      : state_(state), horizon_(horizon), awaits_nodes_(!state.missing().empty()), ancestors_(state, std::nullopt) {}
+  Shortfalls(const State& state, Horizon horizon) : state_(state), horizon_(horizon), ancestors_(state, std::nullopt) {}
 
   bool are_possible() {
     return std::ranges::any_of(state_.kinds(), [&](const Vdi* entry) { return since(*entry, 0).has_value(); });
@@ -104,8 +111,7 @@ class Shortfalls {
 
  private:
   std::optional<Shortfall> since(const Vdi& entry, std::uint64_t index) {
-    return counters_.try_emplace(entry.pool, state_, entry.pool, horizon_, awaits_nodes_)
-        .first->second.of(entry, index);
+    return counters_.try_emplace(entry.pool, state_, entry.pool, horizon_).first->second.of(entry, index);
   }
   std::optional<Shortfall> own(const Vdi& entry) {
     return since(entry, std::max(entry.created_index, clean_period(state_, entry.pool, ObjectRange::of(entry.vid))));
@@ -113,7 +119,6 @@ class Shortfalls {
 
   const State& state_;
   Horizon horizon_;
-  bool awaits_nodes_;
   std::map<PoolId, CopyCounter> counters_;
   AncestorFold<std::optional<Shortfall>> ancestors_;
 };
@@ -239,6 +244,13 @@ std::vector<Cause> causes_of_degradation(const State& state, const Pool& pool, R
   std::vector<Cause> causes = layout_causes(state, pool, wanted);
   for (Cause& cause : absence_causes(state, pool, wanted)) causes.push_back(std::move(cause));
   if (horizon == Horizon::after_recovery || is_clean(state, pool.id)) return causes;
+  NameList damaged(named_per_cause, bytes_per_cause);
+  for (const Member* member : members_by_address(state))
+    if (state.storage_losses.contains(member->id) && is_in_pool(pool, *member)) damaged.add(node_text(*member));
+  if (damaged.count() > 0)
+    causes.push_back({Cause::Kind::storage_lost,
+                      damaged.counted("node has", "nodes have") + " lost a drive or writes (" + damaged.text() + ")",
+                      {}});
   if (state.recovery_off)
     causes.push_back({Cause::Kind::recovery_off, "recovery is disabled", "run `dog cluster recover enable`"});
   else

@@ -45,6 +45,7 @@ struct Cause {
     too_few_nodes,
     nodes_down,
     out_of_write_path,
+    storage_lost,
     recovery_off,
     recovering
   };

@@ -2,18 +2,29 @@
 
 #include <set>
 
+#include "core/cluster/domains.hpp"
 #include "core/cluster/perform.hpp"
 #include "core/cluster/redundancy.hpp"
 
 namespace sd::cluster {
 
 std::uint8_t spare_replicas(const State& state, const Vdi& vdi) {
-  const std::uint8_t copies = vdi.min_copies != 0 ? vdi.min_copies : state.min_copies;
-  return copies == 0 ? 0 : std::min(static_cast<std::uint8_t>(copies - 1), requested_redundancy(vdi).parity);
+  const std::uint8_t copies = min_copies_setting(state, vdi), parity = requested_redundancy(vdi).parity;
+  if (copies == auto_min_copies) return parity >= 2 ? 1 : 0;
+  return copies == 0 ? 0 : std::min(static_cast<std::uint8_t>(copies - 1), parity);
 }
 
 std::uint8_t min_replicas(const State& state, const Vdi& vdi) {
   return min_replicas(requested_redundancy(vdi), spare_replicas(state, vdi));
+}
+
+std::size_t storage_domains(const State& state, PoolId pool) {
+  return count_domains(state.members, state.pools.at(pool),
+                       [&](const Member& member) { return is_storage_node(state, member); });
+}
+
+bool leaves_no_spare(const State& state, const Vdi& vdi, std::size_t domains) {
+  return spare_replicas(state, vdi) > 0 && min_replicas(state, vdi) >= std::min<std::size_t>(vdi.copies, domains);
 }
 
 // An object has one replica in each of some zones. At worst these are the zones in which a node does not write.
@@ -30,7 +41,8 @@ std::size_t fewest_writers(const EpochRecord& epoch, std::size_t replicas) {
 Result perform(State& state, std::uint64_t, const SetMinCopies& set) {
   if (state.level < min_copies_level) return {Status::not_supported};
   if (!state.formatted) return {Status::not_formatted};
-  if (set.copies > limits::max_copies) return {Status::invalid};
+  const bool is_auto = set.copies == auto_min_copies && state.level >= auto_min_copies_level;
+  if (set.copies > limits::max_copies && !is_auto) return {Status::invalid};
   if (set.disk.vid == 0) {
     state.min_copies = set.copies;
     return {};

@@ -114,6 +114,7 @@ Result perform(State& state, std::uint64_t index, const SeedTransfer& seed) {
 
   const std::uint64_t size = old.size;
   const std::uint8_t min_copies = old.min_copies;
+  const bool durable_writes = old.durable_writes;
   discard(state, index, old);
   next_identity(state);
   Vdi& staging = add_clone(state, index, state.vdis.at(like->vid), transfer.staging_name(position));
@@ -122,6 +123,7 @@ Result perform(State& state, std::uint64_t index, const SeedTransfer& seed) {
     staging.size = size;
     staging.inherited = std::min(staging.inherited, size);
     staging.min_copies = min_copies;
+    staging.durable_writes = durable_writes;
   });
   transfer.seeded_until = begin + staging.objects();
   return {};

@@ -144,7 +144,10 @@ void add_staging_vdi(State& state, Mirror& mirror, std::size_t position) {
   vdi.size = original.size;
   vdi.created_index = transfer.index;
   vdi.known_as = state.identity(transfer.index);
-  if (const Vdi* copy = state.find(original.name)) vdi.min_copies = copy->min_copies;
+  if (const Vdi* copy = state.find(original.name)) {
+    vdi.min_copies = copy->min_copies;
+    vdi.durable_writes = copy->durable_writes;
+  }
   if (base) {
     vdi.parent = base->vid;
     vdi.inherited = std::min(base->size, vdi.size);

@@ -197,6 +197,7 @@ Result perform(State& state, std::uint64_t index, const AlterVdi& alter, const P
   successor->name = vdi->name;
   successor->size = vdi->size;
   successor->min_copies = vdi->min_copies;
+  successor->durable_writes = vdi->durable_writes;
   successor->created_index = index;
   successor->known_as = vdi->known_as;
   successor->predecessor = vdi->vid;

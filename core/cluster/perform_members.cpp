@@ -179,6 +179,7 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   state.members.erase(found);
   state.journal_marks.erase(forget.id);
   state.scrubs.erase(forget.id);
+  state.storage_losses.erase(forget.id);
   remove_attachments_at(state, forget.id);
   state.outcomes.forget(forget.id);
   end_locks_of_absent(state, index);
@@ -219,6 +220,12 @@ Result perform(State& state, std::uint64_t index, const SetWeights& set) {
 
 Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
   if (!state.is_up(lost.id, lost.incarnation)) return {Status::not_found};
+  if (lost.report) {
+    if (state.level < storage_loss_level) return {Status::not_supported};
+    state.storage_losses[lost.id] = *lost.report;
+    if (lost.report->empty()) state.storage_losses.erase(lost.id);
+    return {};
+  }
   if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
   note_change(state, state.members.at(lost.id), index);
   begin_epoch(state, index);

@@ -26,6 +26,7 @@ Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::
   child.policy = parent.policy;
   child.pool = parent.pool;
   child.min_copies = parent.min_copies;
+  child.durable_writes = parent.durable_writes;
   child.created_index = index;
   child.known_as = state.identity(index);
   child.created_s = state.clock.wall_s;
@@ -130,6 +131,7 @@ Vdi& roll_back(State& state, std::uint64_t index, Vdi& vdi, const Vdi& snapshot)
   child.created_s = vdi.created_s;
   child.is_protected = vdi.is_protected;
   child.token = vdi.token;
+  child.durable_writes = vdi.durable_writes;
   child.read_only = vdi.read_only;
   state.lookup.change(child, [&] { child.charged = vdi.charged; });
   state.barriers.erase(vdi.known_as);

@@ -22,12 +22,14 @@ Pool after(const State& state, const SetPool& set) {
     pool.name = set.name;
     pool.node_class = any_class;
     pool.quota = 0;
+    pool.durable_writes = false;
   }
   pool.copies = redundancy.size();
   pool.policy = redundancy.policy();
   if (!set.node_class.empty()) pool.node_class = lower_case_label(set.node_class);
   if (!set.domain.empty()) pool.domain = lower_case_label(set.domain);
   if (set.quota != 0) pool.quota = set.quota == SetPool::no_quota ? 0 : set.quota;
+  if (set.durable_writes) pool.durable_writes = *set.durable_writes;
   return pool;
 }
 
@@ -149,7 +151,7 @@ const Pool* shared_pool(const State& state, const Vdi& vdi) {
 }
 
 Objection objection(const State& state, const SetPool& set) {
-  if (Objection no = level_objection(state, pools_level)) return no;
+  if (Objection no = level_objection(state, set.durable_writes ? durable_writes_level : pools_level)) return no;
   if (Objection no = pool_rules::syntax_objection(set)) return no;
   const Pool* old = find_pool(state, set.name);
   if (!old && !set.create) return no_such_pool(state, set.name);

@@ -1,6 +1,7 @@
 // Pools, and the commands that make and use them: docs/design/pools.md. From pools_level on; below it there is only
 // the default pool.
 #pragma once
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -21,7 +22,8 @@ struct Pool {
   std::string domain{zone_domain};  // or node_domain, or a key of the nodes' locations
   // For new VDIs; see default_redundancy. Those of the default pool are State::copies and State::policy.
   std::uint8_t copies = 0, policy = 0;
-  std::uint64_t quota = 0;  // bytes, see quota.hpp; 0: none
+  std::uint64_t quota = 0;      // bytes, see quota.hpp; 0: none
+  bool durable_writes = false;  // of all its VDIs: see has_durable_writes
   friend bool operator==(const Pool&, const Pool&) = default;
   static void fields(auto& p, auto& f) {
     f(p.id, p.copies, p.policy, p.quota);
@@ -29,6 +31,7 @@ struct Pool {
     f.text(p.node_class, max_label);
     f.text(p.domain, max_label);
   }
+  static void tagged_fields(auto& p, auto& f) { f.at(60)(p.durable_writes); }
 };
 
 // What is empty or 0 stays as it is. A new pool then takes any class, and the default pool's domain and redundancy.
@@ -39,12 +42,14 @@ struct SetPool {
   std::string node_class = {}, domain = {};
   std::uint8_t copies = 0, policy = 0;
   std::uint64_t quota = 0;
+  std::optional<bool> durable_writes = {};
   static void fields(auto& c, auto& f) {
     f(c.create, c.copies, c.policy, c.quota);
     f.text(c.name, max_label);
     f.text(c.node_class, max_label);
     f.text(c.domain, max_label);
   }
+  static void tagged_fields(auto& c, auto& f) { f.at(8)(c.durable_writes); }
 };
 
 struct DeletePool {

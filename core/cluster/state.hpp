@@ -76,6 +76,8 @@ class State {
   // From scrub_level on:
   std::uint32_t scrub_period_s = 0;  // 0: default_scrub_period_s
   std::map<NodeId, ScrubPosition> scrubs;
+  // From storage_loss_level on:
+  std::map<NodeId, StorageLoss> storage_losses;  // none is empty
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
@@ -188,6 +190,7 @@ class State {
     f.at(50).map(s.clean, max_pools);
     f.at(51)(s.history_index, s.scrub_period_s);
     f.at(53).map(s.scrubs, limits::max_members);
+    f.at(60).map(s.storage_losses, limits::max_members);
     if (f.level >= next_level) f.at(1000)(s.level_since);
   }
 };

@@ -6,6 +6,10 @@
 
 namespace sd::cluster {
 
+inline constexpr Level durable_writes_level = 6;
+// Whether each write must be durable before its reply, because the VDI or its pool has that setting.
+bool has_durable_writes(const State& state, const Vdi& vdi);
+
 // Sets Vdi::charged. An increase is refused with no_space if it exceeds the quota, unless it is forced.
 struct Charge {
   std::uint64_t bytes = 0;
@@ -21,8 +25,9 @@ struct VdiProperties {
   std::optional<Charge> charge = {};    // not of a snapshot
   // By this the VDI's creator tells a retry from another request for the same name. Clones do not inherit it.
   std::optional<std::uint64_t> token = {};
+  std::optional<bool> durable_writes = {};  // not of a snapshot; clones inherit it
   static void fields(auto& p, auto&& f) { f(p.is_protected, p.pin, p.limits, p.charge); }
-  static void tagged_fields(auto& p, auto& f) { f.at(5)(p.token); }
+  static void tagged_fields(auto& p, auto& f) { f.at(5)(p.token, p.durable_writes); }
 };
 
 // Sets all of the properties, or none.

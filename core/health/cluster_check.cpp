@@ -17,6 +17,7 @@
 #include "core/health/schedule_status.hpp"
 #include "core/health/service_findings.hpp"
 #include "core/health/slow_findings.hpp"
+#include "core/health/wait_findings.hpp"
 #include "core/space/fullness.hpp"
 
 namespace sd::client {
@@ -52,7 +53,7 @@ class Check {
   void service();
   void members();
   void redundancy();
-  void write_floor();
+  void waits() { add_wait_findings(state_, tally_, report_.findings); }
   void recovery();
   void each_disk();
   void own_disk();
@@ -91,7 +92,8 @@ void Check::service() {
   if (status_.leader_id == 0 && !status_.starting)
     add(Severity::error, "NO_MAJORITY",
         "no leader: node " + name_ +
-            " cannot reach a majority of the cluster; start the missing nodes or repair the network",
+            " cannot reach a majority of the cluster; start the missing nodes or repair the network" +
+            all_vdis_wait(state_),
         self_);
   if (!state_.formatted && status_.leader_id != 0)
     add(Severity::error, "NOT_FORMATTED", "the cluster is not formatted; run `dog cluster format`");
@@ -166,7 +168,7 @@ void Check::members() {
     if (const cluster::Member* member = state_.member(id))
       add(Severity::error, "NODE_AWAITED",
           "node " + node_text(*member) +
-              " may hold the only copy of some data: requests for it wait, and fail after 30 s. Start the node, or "
+              " may hold the only copy of some data: requests for it wait. Start the node, or "
               "declare it lost with `dog cluster recover force`",
           to_string(member->address));
   for (const auto& [id, member] : state_.members) {
@@ -199,15 +201,6 @@ void Check::redundancy() {
           counted(snapshots.count(), "snapshot shares", "snapshots share") +
               " data that has less redundancy than requested" + in_pool_text(state_, record) + ": " + snapshots.text() +
               "; to protect its contents, " + finalize + "clone it and run `dog vdi alter-copy` on the clone");
-}
-
-void Check::write_floor() {
-  for (const auto& [pool, record] : state_.pools)
-    if (const NameList& vdis = tally_.of(pool).below_floor; vdis.count() > 0)
-      add(pool, Severity::error, "BELOW_MIN_COPIES",
-          "writes wait" + in_pool_text(state_, record) +
-              ", because fewer replicas are available than --min-copies requires: " + vdis.text() +
-              "; bring the nodes back, or accept the risk with `dog vdi alter-copy NAME --min-copies N`");
 }
 
 void Check::recovery() {
@@ -374,8 +367,8 @@ CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
   Check check(state, status, gone, tally);
   check.service();
   check.members();
+  check.waits();
   check.redundancy();
-  check.write_floor();
   check.recovery();
   check.each_disk();
   check.own_disk();
@@ -421,6 +414,8 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
   const auto recovering = std::ranges::find(joined.findings, "RECOVERING", &Finding::code);
   if (const std::string full = recovery_lacks_space(joined); recovering != joined.findings.end() && !full.empty())
     recovering->text += ". " + full;
+  for (Finding& finding : joined.findings)
+    if (finding.code == no_spare_code) finding.severity = Severity::warning;
   std::ranges::stable_sort(joined.findings, std::greater(), &Finding::severity);
   return joined;
 }

@@ -87,9 +87,9 @@ DegradedVdiPage degraded_page(const cluster::State& state, const std::map<Vid, c
 }
 
 bool questions_redundancy(const Finding& finding) {
-  constexpr std::string_view codes[] = {"STARTING",     "NO_MAJORITY", "NODE_GONE",      "NODE_SILENT",
-                                        "NODE_AWAITED", "FEW_COPIES",  "DEGRADED",       "RECOVERING",
-                                        "DISK_LOST",    "BLOCKS_LOST", "JOURNAL_DAMAGED"};
+  constexpr std::string_view codes[] = {"STARTING",     "NO_MAJORITY", "NODE_GONE",       "NODE_SILENT",
+                                        "NODE_AWAITED", "FEW_COPIES",  "DEGRADED",        "RECOVERING",
+                                        "DISK_LOST",    "BLOCKS_LOST", "JOURNAL_DAMAGED", "DATA_UNAVAILABLE"};
   return std::ranges::find(codes, finding.code) != std::end(codes);
 }
 

@@ -24,7 +24,7 @@ inline cluster::Shortfall shortfall_of(const DegradedVdi& vdi) {
 }
 
 inline bool names_degraded_vdis(const Finding& finding) {
-  return finding.code == "FEW_COPIES" || finding.code == "DEGRADED";
+  return finding.code == "FEW_COPIES" || finding.code == "DEGRADED" || finding.code == "DATA_UNAVAILABLE";
 }
 // The findings that forbid the statement that every object has all its copies.
 bool questions_redundancy(const Finding& finding);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/name_list.hpp"
 #include "core/base/shell_command.hpp"
 
 namespace sd::client {
@@ -24,6 +25,15 @@ std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node
   text.resize(std::min(text.size(), wire::max_string));
   return Finding{drive.needs_operator ? Severity::warning : Severity::note, refused ? "DISK_REFUSED" : "DISK_FAILED",
                  std::move(text), address};
+}
+
+std::string unused_drives_text(const std::vector<DiskStatus>& drives) {
+  constexpr std::size_t most = 3, longest = cluster::StorageLoss::max_drives_text / 2 - 16;
+  NameList paths(most, longest);
+  for (const DiskStatus& drive : drives)
+    if (drive.state >= DiskStatus::State::refused)
+      paths.add(drive.path.size() <= longest ? drive.path : "number " + std::to_string(drive.number));
+  return paths.text();
 }
 
 }  // namespace sd::client

@@ -16,4 +16,7 @@ inline bool is_failed_drive(const Finding& finding) {
   return finding.code == "DISK_FAILED" || (finding.code == "DISK_REFUSED" && finding.severity != Severity::note);
 }
 
+// The paths of the failed, missing and refused drives, for cluster::StorageLoss.
+std::string unused_drives_text(const std::vector<DiskStatus>& drives);
+
 }  // namespace sd::client

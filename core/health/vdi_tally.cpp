@@ -34,16 +34,34 @@ TallyPass::TallyPass(const cluster::State& state)
     : state_(state),
       lasting_(shortfall_finder(state, cluster::Horizon::after_recovery)),
       now_(shortfall_finder(state, cluster::Horizon::now)),
-      weakness_(weakness_finder(state)) {
-  if (state.epochs.empty()) return;
-  may_be_below_floor_ = std::ranges::any_of(state.kinds(), [&](const auto* vdi) { return is_below_floor(*vdi); });
+      weakness_(weakness_finder(state)),
+      waits_(state) {
+  may_lack_spare_ = std::ranges::any_of(state.kinds(), [&](const auto* vdi) { return has_no_spare(*vdi); });
 }
 
-bool TallyPass::is_below_floor(const cluster::Vdi& vdi) {
+bool TallyPass::has_no_spare(const cluster::Vdi& vdi) {
   if (spare_replicas(state_, vdi) == 0) return false;
-  const auto [writers, is_new] = writers_.try_emplace({vdi.pool, vdi.copies});
-  if (is_new) writers->second = fewest_writers(pool_view(state_.epochs.back(), vdi.pool), vdi.copies);
-  return writers->second < min_replicas(state_, vdi);
+  const auto [domains, is_new] = storage_domains_.try_emplace(vdi.pool);
+  if (is_new) domains->second = storage_domains(state_, vdi.pool);
+  return leaves_no_spare(state_, vdi, domains->second);
+}
+
+void TallyPass::count_waits(const cluster::Vdi& vdi) {
+  PoolTally& pool = tally_.pools[vdi.pool];
+  if (Awaited awaited = waits_.missing_data(vdi)) {
+    const bool is_live = vdi.is_disk() && !cluster::is_in_trash(vdi.name);
+    (is_live ? pool.waiting_vdis : pool.waiting_snapshots).add(cluster::in_quotes(vdi.full_name()));
+    pool.awaited.merge(*awaited);
+    if (vdi.copies > pool.widest_waiting.size()) pool.widest_waiting = requested_redundancy(vdi);
+  }
+  const cluster::Vdi* entry = vdi.is_disk() ? waits_.below_minimum(vdi) : nullptr;
+  if (!entry) return;
+  const auto [writers, is_new] = writers_.try_emplace({entry->pool, entry->copies});
+  if (is_new) writers->second = fewest_writers(pool_view(state_.epochs.back(), entry->pool), entry->copies);
+  pool.below_floor.add(cluster::in_quotes(vdi.name) + " (" + std::to_string(writers->second) + " of " +
+                       std::to_string(min_replicas(state_, *entry)) + ")");
+  if (entry->copies > pool.widest_below_floor.second.size())
+    pool.widest_below_floor = {entry->pool, requested_redundancy(*entry)};
 }
 
 void TallyPass::count_degradation(const cluster::Vdi& vdi) {
@@ -58,12 +76,17 @@ void TallyPass::count_degradation(const cluster::Vdi& vdi) {
   const auto [zones, is_new] = zones_.try_emplace(lasting->pool);
   if (is_new) zones->second = usable_zones(state_, state_.pools.at(lasting->pool));
   PoolTally& of_data = tally_.pools[lasting->pool];
-  (lasting->wanted.size() > zones->second ? of_data.every_object : of_data.some_objects).add(vdi, *lasting);
-  if (lasting->pool != vdi.pool) pool.in_other_pool.add(vdi, *lasting);
+  // The count is a lower bound only if it includes what recovery has yet to restore.
+  cluster::Shortfall shown = *lasting;
+  const int spare = now ? now->available - now->wanted.data : shown.wanted.parity;
+  shown.available = static_cast<std::uint8_t>(std::clamp<int>(shown.wanted.data + spare, 0, shown.available));
+  (shown.wanted.size() > zones->second ? of_data.every_object : of_data.some_objects).add(vdi, shown);
+  if (shown.pool != vdi.pool) pool.in_other_pool.add(vdi, shown);
 }
 
 void TallyPass::count(const cluster::Vdi& vdi) {
   count_degradation(vdi);
+  count_waits(vdi);
   PoolTally& pool = tally_.pools[vdi.pool];
   const auto with_note = [&](const std::string& note) { return "'" + vdi.full_name() + "' (" + note + ")"; };
   if (const auto weak = weakness_ ? weakness_(vdi) : std::nullopt)
@@ -73,15 +96,17 @@ void TallyPass::count(const cluster::Vdi& vdi) {
   if (const cluster::Pool* other = shared_pool(state_, vdi);
       other && vdi.successor == 0 && !cluster::is_in_trash(vdi.name))
     pool.shares_other_pool.add(with_note(other->name));
-  if (may_be_below_floor_ && is_below_floor(vdi))
-    pool.below_floor.add(with_note(std::to_string(writers_[{vdi.pool, vdi.copies}]) + " of " +
-                                   std::to_string(min_replicas(state_, vdi))));
+  if (const cluster::Vdi& last = final_entry(state_, vdi); may_lack_spare_ && vdi.takes_writes() && has_no_spare(last))
+    pool.no_spare.add(with_note("needs " + std::to_string(min_replicas(state_, last))));
 }
 
 bool TallyPass::step(std::size_t entries) {
-  if (!lasting_ && !now_ && !weakness_ && !may_be_below_floor_ && state_.pools.size() == 1) return true;
+  constexpr std::size_t objects_per_entry = 64;  // these cost about the same
+  if (!lasting_ && !now_ && !weakness_ && !may_lack_spare_ && waits_.finds_nothing() && state_.pools.size() == 1)
+    return true;
   auto at = state_.vdis.lower_bound(next_);
-  for (; at != state_.vdis.end() && entries > 0; ++at, --entries)
+  const std::size_t work_before = waits_.work();
+  for (; at != state_.vdis.end() && entries > (waits_.work() - work_before) / objects_per_entry; ++at, --entries)
     if (at->second.is_disk() || at->second.is_snapshot()) count(at->second);
   if (at == state_.vdis.end()) return true;
   next_ = at->first;
@@ -95,11 +120,12 @@ VdiTally tally_at_once(const cluster::State& state) {
 }
 
 bool VdiTallies::reaches(const cluster::State& state, std::uint64_t index) {
-  if (latest_index_ >= index && state.vdis.size() > entries_per_step) return true;
+  if (latest_index_ >= index && (took_steps_ || state.vdis.size() > entries_per_step)) return true;
   if (pass_) return false;
   pass_.emplace(state);
   pass_index_ = state.applied;
   step();
+  took_steps_ = pass_.has_value();
   return !pass_;
 }
 

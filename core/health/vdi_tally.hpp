@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "core/base/name_list.hpp"
 #include "core/cluster/degradation.hpp"
 #include "core/cluster/redundancy.hpp"
+#include "core/health/wait_finder.hpp"
 
 namespace sd::client {
 
@@ -37,7 +39,14 @@ struct PoolTally {
   DegradedGroup every_object, some_objects, in_other_pool;
   DegradedGroup until_recovered;
   std::uint32_t degraded_now = 0;
-  NameList weak_vdis, weak_snapshots, shares_other_pool, below_floor;
+  NameList weak_vdis, weak_snapshots, shares_other_pool, no_spare;
+  // Their requests wait for data, on these nodes. The trash counts as snapshots.
+  NameList waiting_vdis, waiting_snapshots;
+  std::set<NodeId> awaited;
+  Redundancy widest_waiting;
+  // Their writes wait. The widest of them is stored in this pool, which differs during a move.
+  NameList below_floor;
+  std::pair<cluster::PoolId, Redundancy> widest_below_floor;
 };
 
 struct VdiTally {
@@ -52,21 +61,23 @@ struct VdiTally {
 class TallyPass {
  public:
   explicit TallyPass(const cluster::State& state);
-  // True if the pass has ended.
+  // True if the pass has ended. `entries` also bounds the objects that it looks at, roughly.
   bool step(std::size_t entries);
   VdiTally take() { return std::move(tally_); }
 
  private:
-  bool is_below_floor(const cluster::Vdi& vdi);
+  bool has_no_spare(const cluster::Vdi& vdi);
+  void count_waits(const cluster::Vdi& vdi);
   void count_degradation(const cluster::Vdi& vdi);
   void count(const cluster::Vdi& vdi);
 
   const cluster::State& state_;
   cluster::ShortfallFinder lasting_, now_;
   cluster::WeaknessFinder weakness_;
-  std::map<cluster::PoolId, std::size_t> zones_;
+  WaitFinder waits_;
+  std::map<cluster::PoolId, std::size_t> zones_, storage_domains_;
   std::map<std::pair<cluster::PoolId, std::uint8_t>, std::size_t> writers_;  // by the number of replicas
-  bool may_be_below_floor_ = false;
+  bool may_lack_spare_ = false;
   Vid next_ = 0;
   VdiTally tally_;
 };
@@ -78,7 +89,7 @@ class VdiTallies {
  public:
   static constexpr std::size_t entries_per_step = 1024;
 
-  // Whether latest() knows the log up to `index`. If not, steps will lead there. A small table takes none.
+  // Whether latest() knows the log up to `index`. If not, steps will lead there. A small table mostly takes none.
   bool reaches(const cluster::State& state, std::uint64_t index);
   bool wants_step() const { return pass_.has_value(); }
   void step();
@@ -87,6 +98,7 @@ class VdiTallies {
  private:
   std::optional<TallyPass> pass_;
   std::uint64_t pass_index_ = 0, latest_index_ = 0;
+  bool took_steps_ = false;  // the last pass did not end in its first step
   VdiTally latest_;
 };
 

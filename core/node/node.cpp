@@ -184,6 +184,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   if (storage.use_noted(now)) replica->on_state(now, control.is_member(), replica_fx);
   if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
+  report_storage_loss(now);
   if (auto marks = storage.new_marks(now, false)) control.propose_untracked(now, std::move(*marks));
   replica->keep_free(storage.keep_free());
   replica->rebalance(now, replica_fx);

@@ -114,6 +114,7 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
     Time places = 0;          // connections that hold a place in vain are looked for
     Time leave = never;       // a node that stops asks to leave, even if the log has not confirmed its locks
     Time census = never;      // the stores read the allocations that they do not know
+    Time loss_report = 0;     // the log's record of this node's lost drives and writes is compared again
     Time next_phase = never;  // a node that stops goes on, whatever is left of this phase
   };
 
@@ -198,6 +199,7 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
 
   // --- node_status.cpp
   NodeStatus status_at(Time now) const;
+  void report_storage_loss(Time now);
   std::string trouble_at(Time now) const;
   RecoveryStatus recovery_at(Time now, const ShardCounts& counts) const;
   NodeMetrics metrics_at(Time now);

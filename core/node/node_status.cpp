@@ -1,5 +1,6 @@
 #include "core/admin/cluster_view.hpp"
 #include "core/health/cluster_check.hpp"
+#include "core/health/drive_findings.hpp"
 #include "core/health/mirror_findings.hpp"
 #include "core/health/schedule_status.hpp"
 #include "core/node/clean_stop.hpp"
@@ -114,6 +115,23 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.dirty_bytes = stats.dirty_bytes;
   s.full = options.vnodes > 0 && s.space_total > 0 && store->space_left() < options.reserve_bytes;
   return s;
+}
+
+void Node::Impl::report_storage_loss(Time now) {
+  const cluster::State& cluster = control.state();
+  if (!control.is_member() || cluster.level < cluster::storage_loss_level || now < due.loss_report) return;
+  cluster::StorageLoss loss{store->missing_since(), store->lost_writes()};
+  const auto recorded = cluster.storage_losses.find(identity.id());
+  const bool is_recorded = recorded != cluster.storage_losses.end();
+  if (loss.empty() && !is_recorded) return;
+  due.loss_report = now + milliseconds(500);
+  if (loss.drive_since) {
+    NodeStatus status;
+    storage.describe(status);
+    loss.drives = client::unused_drives_text(status.disks);
+  }
+  if (!is_recorded || recorded->second != loss)
+    control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation(), std::move(loss)});
 }
 
 NodeMetrics Node::Impl::metrics_at(Time now) {

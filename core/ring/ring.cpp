@@ -40,14 +40,26 @@ Ring::Ring(std::span<const RingNode> nodes) {
   if (!points.empty()) points_ = std::make_shared<const std::vector<Point>>(std::move(points));
 }
 
-ActingSet Ring::locate(Oid oid, std::size_t copies) const {
+std::uint64_t Ring::place_of(Oid oid) { return hash_of(oid.value); }
+
+ActingSet Ring::locate(Oid oid, std::size_t copies) const { return locate_at(place_of(oid), copies); }
+
+std::vector<std::uint64_t> Ring::arc_ends() const {
+  std::vector<std::uint64_t> ends;
+  if (points_)
+    for (const Point& point : *points_) ends.push_back(point.hash);
+  ends.push_back(UINT64_MAX);
+  ends.erase(std::ranges::unique(ends).begin(), ends.end());
+  return ends;
+}
+
+ActingSet Ring::locate_at(std::uint64_t place, std::size_t copies) const {
   ActingSet result;
   if (!points_) return result;
   const std::vector<Point>& points = *points_;
   boost::container::small_vector<std::uint32_t, 8> used;
   const std::size_t wanted = std::min(copies, zones_);
-  const std::uint64_t hash = hash_of(oid.value);
-  auto at = std::ranges::lower_bound(points, hash, {}, &Point::hash);
+  auto at = std::ranges::lower_bound(points, place, {}, &Point::hash);
   if (wanted == 1) {
     result.push_back((at == points.end() ? points.front() : *at).id);
     return result;

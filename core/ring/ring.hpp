@@ -41,6 +41,11 @@ class Ring {
   // The members that hold `oid`, the first being the one to read from by preference: at most `copies`, fewer when there
   // are fewer zones.
   ActingSet locate(Oid oid, std::size_t copies) const;
+  // The object's number on the circle, which is the same for every ring, and the members of any object there.
+  static std::uint64_t place_of(Oid oid);
+  ActingSet locate_at(std::uint64_t place, std::size_t copies) const;
+  // The last place of each arc, ascending up to UINT64_MAX. The objects of one arc have the same members.
+  std::vector<std::uint64_t> arc_ends() const;
   // For each member, the part of the circle whose objects it holds, out of `whole`. Takes one pass over the points.
   static constexpr std::uint64_t whole = std::uint64_t{1} << 32;
   std::map<NodeId, std::uint64_t> shares(std::size_t copies) const;

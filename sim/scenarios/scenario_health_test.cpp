@@ -133,6 +133,138 @@ TEST(StartingNode, DoesNotReportALostMajority) {
   EXPECT_FALSE(seen.contains("NO_MAJORITY"));
 }
 
+// --- Data that is out of reach. Node 0 asks, and stays up; the last nodes store nothing, and keep the majority.
+
+Shape storing(std::uint32_t nodes, std::uint32_t copies, std::uint32_t data_strips = 1) {
+  return {.nodes = 5,
+          .copies = copies,
+          .data_strips = data_strips,
+          .gateways = 5 - nodes,
+          .objects = 16,
+          .op_timeout = seconds(300)};
+}
+
+// The grace time keeps recovery from moving the data of a node that is down.
+void write_and_flush(Scenario& s, std::uint32_t objects = 16, std::uint32_t vdi = 0) {
+  EXPECT_EQ(s.order(client::GraceTime{600'000}, 0), "");
+  EXPECT_TRUE(s.write_all(0, objects, vdi));
+  EXPECT_EQ(s.flush(0, vdi), Scenario::Answer::ok);
+}
+
+std::string unavailable(const Scenario& s) {
+  for (const client::Finding& finding : client::check_cluster(s.state(0), s.status(0)).findings)
+    if (finding.code == "DATA_UNAVAILABLE" && finding.severity == client::Severity::error) return finding.text;
+  return {};
+}
+
+// Reads every object, and returns whether one waits. The check and the count of copies must agree with that.
+bool reads_wait(Scenario& s, const std::string& name = "vol0", std::uint32_t vdi = 0, std::uint32_t objects = 16) {
+  s.run(seconds(2));
+  bool waits = false;
+  for (std::uint32_t i = 0; i < objects && !waits; ++i)
+    waits = s.wait(s.ask(OpClass::read, 0, i * Scenario::object, 8, vdi), seconds(2)) != Scenario::Answer::ok;
+  EXPECT_EQ(unavailable(s).contains("'" + name + "'"), waits) << name << ": " << warnings(s, 0);
+  const auto degraded = cluster::degraded_vdis(s.state(0), cluster::Horizon::now);
+  const auto count = degraded.find(s.state(0).find(name)->vid);
+  EXPECT_TRUE(!waits || (count != degraded.end() && count->second.available < count->second.wanted.data));
+  return waits;
+}
+
+void expect_served_again(Scenario& s) {
+  EXPECT_TRUE(s.until([&] { return s.redundant(); })) << warnings(s, 0);
+  EXPECT_FALSE(reads_wait(s));
+}
+
+TEST(UnavailableData, IsAnErrorOnlyBeyondTheRedundancy) {
+  for (const Shape& shape : {storing(3, 2), storing(3, 2, 2)}) {
+    Scenario s(shape);
+    write_and_flush(s);
+    s.stop({1});
+    EXPECT_FALSE(reads_wait(s));
+    s.stop({2});
+    EXPECT_TRUE(reads_wait(s));
+    EXPECT_THAT(unavailable(s), HasSubstr("10.0.0.3:7000; start them"));
+    s.start({1, 2});
+    expect_served_again(s);
+  }
+}
+
+TEST(UnavailableData, WithOneCopyConcernsOnlyTheVdisOnThatNode) {
+  Shape shape = storing(3, 1);
+  shape.vdis = 8;
+  shape.objects = 1;
+  Scenario s(shape);
+  for (std::uint32_t vdi = 0; vdi < shape.vdis; ++vdi) write_and_flush(s, 1, vdi);
+  s.stop({1});
+  std::uint32_t waiting = 0;
+  for (std::uint32_t vdi = 0; vdi < shape.vdis; ++vdi) waiting += reads_wait(s, "vol" + std::to_string(vdi), vdi, 1);
+  EXPECT_TRUE(waiting > 0 && waiting < shape.vdis) << waiting;
+}
+
+TEST(UnavailableData, IsOnTheNodeThatTookTheWritesThatAnotherMissed) {
+  Scenario s(storing(3, 2));
+  write_and_flush(s);
+  s.stop({1});
+  write_and_flush(s);
+  s.stop({2});
+  s.start({1});
+  EXPECT_TRUE(reads_wait(s));
+  EXPECT_THAT(unavailable(s), HasSubstr("down: 10.0.0.3:7000;"));
+  s.start({2});
+  expect_served_again(s);
+}
+
+TEST(UnavailableData, IsOnAFailedDriveThatHadTheOnlyCurrentCopy) {
+  for (const bool while_running : {false, true}) {
+    Shape shape = storing(3, 2);
+    shape.disks = 2;
+    shape.objects = 48;
+    Scenario s(shape);
+    write_and_flush(s, 48);
+    s.stop({1});
+    s.run(seconds(2));
+    if (while_running) {
+      s.machine(2).lose_disk(1);
+    } else {
+      s.stop({2});
+      s.disk(2).fail_disk(1);
+      s.start({2});
+    }
+    s.run(seconds(2));
+    s.start({1});
+    EXPECT_TRUE(reads_wait(s, "vol0", 0, 48));
+    EXPECT_THAT(unavailable(s), HasSubstr("/disk1 of node 10.0.0.3:7000;"));
+  }
+}
+
+TEST(UnavailableData, IsAnErrorWhilePeeringWaitsForTheLastNodeAfterAPowerFailure) {
+  Scenario s(storing(3, 3));
+  write_and_flush(s);
+  s.power_off_all();
+  s.start({0, 1, 3, 4});
+  ASSERT_TRUE(s.until([&] { return s.serving() == 4; }));
+  s.run(s.lease_end() + seconds(3));
+  s.reconnect(0);
+  s.run(seconds(1));
+  const auto read = s.ask(OpClass::read, 0, 0, 8);
+  EXPECT_EQ(s.wait(read, seconds(5)), Scenario::Answer::pending);
+  EXPECT_THAT(unavailable(s), HasSubstr("'vol0'. Nodes that are down: 10.0.0.3:7000;"));
+  EXPECT_EQ(s.wait(read), Scenario::Answer::ok);
+  EXPECT_TRUE(s.until([&] { return s.state(0).epochs.size() == 1; }));
+  EXPECT_FALSE(reads_wait(s));
+}
+
+TEST(UnavailableData, IncludesWhatACloneShares) {
+  Shape shape = storing(3, 1);
+  shape.vdis = 2;
+  Scenario s(shape);
+  write_and_flush(s);
+  ASSERT_EQ(s.clone_disk(0, "clone", 1, 0), "");
+  EXPECT_FALSE(reads_wait(s, "clone", 1));
+  s.stop({1});
+  EXPECT_TRUE(reads_wait(s, "clone", 1));
+}
+
 #ifdef SD_SIM_BUGS
 TEST(HealthBugs, AForgottenDriveIsCaught) {
   EXPECT_THAT(with_bug(SimBug::forget_failed_drive, [] { return restart_without_the_failed_drive(false); }),

@@ -3,6 +3,7 @@
 #include <future>
 #include <set>
 
+#include "core/cluster/min_copies.hpp"
 #include "core/space/pool_space.hpp"
 #include "runtime/os/clock.hpp"
 
@@ -44,7 +45,8 @@ client::PoolEntry pool_named(Session& session, const std::string& name) {
 
 void expect_to_fit(const client::PoolEntry& pool, const Parameters& wanted, std::uint64_t size) {
   const Redundancy redundancy = wanted.redundancy.value_or(redundancy_of(pool.copies, pool.policy));
-  if (wanted.min_copies != 0 && (wanted.min_copies < redundancy.data || wanted.min_copies > redundancy.size()))
+  const bool is_count = wanted.min_copies != 0 && wanted.min_copies != cluster::auto_min_copies;
+  if (is_count && (wanted.min_copies < redundancy.data || wanted.min_copies > redundancy.size()))
     refuse(Code::INVALID_ARGUMENT, "with {}, the parameter min-copies must be between {} and {}", to_string(redundancy),
            redundancy.data, redundancy.size());
   std::set<std::string> domains;

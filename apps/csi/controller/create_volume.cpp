@@ -1,6 +1,7 @@
 #include "apps/csi/controller/create_volume.hpp"
 
 #include "apps/csi/names.hpp"
+#include "apps/csi/protocol/server.hpp"
 
 namespace sd::csi {
 
@@ -79,7 +80,11 @@ class Creation {
   void complete_or_discard(Session& session) const try {
     if (!source_.empty()) adapt_clone(session);
     if (!source_.empty() || wanted_.min_copies != 0) session.call(client::SetMinCopies{draft_, wanted_.min_copies});
-    session.call(client::VdiSet{draft_, {.limits = wanted_.limits, .token = token_}});
+    cluster::VdiProperties properties{.limits = wanted_.limits, .token = token_};
+    // Only if it changes, so that other classes still work with an older cluster.
+    if (wanted_.durable_writes != session.volume(draft_).status.details.durable_writes)
+      properties.durable_writes = wanted_.durable_writes;
+    session.call(client::VdiSet{draft_, properties});
     session.call(client::VdiRename{draft_, id_});
   } catch (const Refusal& refusal) {
     if (!refusal.is_final()) throw;
@@ -108,6 +113,11 @@ v1::VolumeResponse create_volume(const ClusterAccess& cluster, SpaceCheck& space
   const Creation creation(request);
   Session session(cluster);
   const client::VdiEntry made = creation.run(session, space);
+  if (session.report<client::MinCopiesReport>(client::GetMinCopies{made.name}).no_spare)
+    log_line(
+        fmt::format("warning: writes to volume '{}' stop whenever one node is down, because min-copies leaves no "
+                    "spare replica; give its StorageClass more redundancy, or min-copies: auto",
+                    made.name));
   v1::VolumeResponse reply;
   v1::Volume& volume = *reply.mutable_volume();
   volume.set_volume_id(made.name);

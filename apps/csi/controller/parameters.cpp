@@ -26,6 +26,21 @@ Redundancy redundancy_parameter(const std::string& key, const std::string& value
   return {policy->data, policy->parity};
 }
 
+std::uint8_t min_copies_parameter(const std::string& value) {
+  const auto replicas = dog::read_min_copies(value);
+  if (!replicas)
+    refuse(Code::INVALID_ARGUMENT, "the parameter min-copies is '{}'; give a number from 0 to {}, or auto", value,
+           limits::max_copies);
+  return *replicas;
+}
+
+bool switch_parameter(const std::string& key, const std::string& value) {
+  if (value == "on" || value == "true") return true;
+  if (value != "off" && value != "false")
+    refuse(Code::INVALID_ARGUMENT, "the parameter {} is '{}'; give on or off", key, value);
+  return false;
+}
+
 }  // namespace
 
 Parameters read_parameters(const ParameterMap& given) try {
@@ -43,7 +58,9 @@ Parameters read_parameters(const ParameterMap& given) try {
     else if (key == "copies" || key == "copy-policy")
       read.redundancy = redundancy_parameter(key, value);
     else if (key == "min-copies")
-      read.min_copies = number_parameter(key, value, 0, limits::max_copies);
+      read.min_copies = min_copies_parameter(value);
+    else if (key == "durable-writes")
+      read.durable_writes = switch_parameter(key, value);
     else if (key == "burst-seconds")
       io.burst_s = number_parameter(key, value, 1, 3600);
     else if (rates.contains(key))
@@ -51,7 +68,7 @@ Parameters read_parameters(const ParameterMap& given) try {
     else if (!is_for_kubernetes(key))
       refuse(Code::INVALID_ARGUMENT,
              "the parameter '{}' is unknown; a StorageClass takes pool, copies, copy-policy, min-copies, iops, "
-             "bandwidth, burst-iops, burst-bandwidth, burst-seconds and csi.storage.k8s.io/fstype",
+             "bandwidth, burst-iops, burst-bandwidth, burst-seconds, durable-writes and csi.storage.k8s.io/fstype",
              key);
   }
   if (io.burst_s == 0 && (io.burst_iops != 0 || io.burst_bandwidth != 0)) io.burst_s = dog::default_burst_s;
@@ -63,8 +80,9 @@ Parameters read_parameters(const ParameterMap& given) try {
 
 std::string Parameters::text() const {
   const Redundancy chosen = redundancy.value_or(Redundancy{0, 0});
-  return fmt::format("{} {}:{} {} {} {} {} {} {}", pool, chosen.data, chosen.parity, min_copies, limits.iops,
-                     limits.bandwidth, limits.burst_iops, limits.burst_bandwidth, limits.burst_s);
+  return fmt::format("{} {}:{} {} {} {} {} {} {}{}", pool, chosen.data, chosen.parity, min_copies, limits.iops,
+                     limits.bandwidth, limits.burst_iops, limits.burst_bandwidth, limits.burst_s,
+                     durable_writes ? " durable" : "");
 }
 
 void expect_no_parameters(const ParameterMap& given, const char* kind_of_class) {

@@ -13,7 +13,8 @@ using ParameterMap = google::protobuf::Map<std::string, std::string>;
 struct Parameters {
   std::string pool = "default";
   std::optional<Redundancy> redundancy;  // nothing: the pool's
-  std::uint8_t min_copies = 0;           // 0: the cluster's
+  std::uint8_t min_copies = 0;           // 0: the cluster's; may be cluster::auto_min_copies
+  bool durable_writes = false;
   cluster::IoLimits limits;
 
   std::string text() const;  // equal for equal values, in every release

@@ -7,6 +7,7 @@
 
 #include "core/api/size_text.hpp"
 #include "core/cluster/clock.hpp"
+#include "core/cluster/min_copies.hpp"
 #include "runtime/backup/error.hpp"
 
 namespace sd::dog {
@@ -71,6 +72,13 @@ std::uint64_t limit_argument(const std::string& option, const std::string& text,
                     "remove the limit",
                     option, text, is_size ? "100M" : "500", is_size ? "a size" : "a plain whole number"));
   return value;
+}
+
+std::optional<std::uint8_t> read_min_copies(const std::string& text) {
+  if (text == "auto") return cluster::auto_min_copies;
+  const auto number = read_number(text);
+  if (!number || *number > limits::max_copies) return std::nullopt;
+  return static_cast<std::uint8_t>(*number);
 }
 
 }  // namespace sd::dog

@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <expected>
+#include <optional>
 #include <string>
 
 #include "apps/options/value_rule.hpp"
@@ -13,6 +14,8 @@ inline constexpr std::uint32_t default_burst_s = 10;
 
 // A whole number, not negative; 030 is 30. With a unit, also a duration such as 5m. The error is a message.
 std::expected<std::uint64_t, std::string> read_number(const std::string& text, options::Unit unit = {});
+// Copies or strips, or cluster::auto_min_copies for "auto"; nothing if it is neither.
+std::optional<std::uint8_t> read_min_copies(const std::string& text);
 // In seconds. A number other than 0 needs a unit, unless `bare_seconds`.
 std::uint32_t duration_argument(const std::string& text, bool bare_seconds = false);
 // In bytes. `what` it is: size, offset, length.

@@ -15,6 +15,7 @@
 #include "apps/dog/services/commands_catalog.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
+#include "core/health/wait_findings.hpp"
 #include "core/space/space_account.hpp"
 
 namespace sd::dog {
@@ -178,10 +179,7 @@ void check_one(const Options& options, Client& client, const std::string& name) 
 
 // --- The cluster
 
-bool healthy(const client::CheckReport& report) {
-  return std::ranges::none_of(report.findings,
-                              [](const auto& finding) { return finding.severity != client::Severity::note; });
-}
+bool healthy(const client::CheckReport& report) { return std::ranges::none_of(report.findings, client::is_unhealthy); }
 
 constexpr std::string_view severity_names[] = {"note", "warning", "error"};
 

@@ -19,6 +19,7 @@
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
 #include "core/base/redundancy.hpp"
+#include "core/health/wait_findings.hpp"
 
 namespace sd::dog {
 
@@ -64,6 +65,7 @@ void info(const Options& options, Client& client) {
                       {"copies", report.copies},
                       {"policy", policy_json(report.policy)},
                       {"min_copies", floor.as_json()},
+                      {"min_copies_auto", floor.is_auto()},
                       {"epoch", report.epoch},
                       {"clean_epoch", report.clean_epoch},
                       {"recovering", recovering},
@@ -162,11 +164,10 @@ std::string missing_nodes(Client& client, std::uint64_t wanted) {
 std::string ill(const Options& options, Client& client) {
   const auto own = client.report<client::CheckReport>(client::ClusterCheck{});
   for (const auto& finding : own.findings)
-    if (finding.severity != client::Severity::note && finding.code != "RECOVERING") return finding.text;
+    if (is_unhealthy(finding) && finding.code != "RECOVERING") return finding.text;
   const auto all = ask_for_findings(options, client);
   for (const auto& finding : all.findings)
-    if (finding.severity != client::Severity::note && finding.code != "NODE_SILENT" && finding.code != "KEYS")
-      return finding.text;
+    if (is_unhealthy(finding) && finding.code != "NODE_SILENT" && finding.code != "KEYS") return finding.text;
   return "";
 }
 
@@ -380,10 +381,11 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
 
   sub = cluster->add_subcommand("alter-copy",
                                 "Change the redundancy of new VDIs in the default pool, or the minimum for writes");
-  sub->footer(
-      examples({{"dog cluster alter-copy --copy-policy 4:2", "new VDIs get six strips each"},
-                {"dog cluster alter-copy -c 2", "new VDIs get two copies"},
-                {"dog cluster alter-copy --min-copies 2", "no VDI acknowledges a write that has only one copy"}}));
+  sub->footer(examples(
+      {{"dog cluster alter-copy --copy-policy 4:2", "new VDIs get six strips each"},
+       {"dog cluster alter-copy -c 2", "new VDIs get two copies"},
+       {"dog cluster alter-copy --min-copies 2", "no VDI acknowledges a write that has only one copy"},
+       {"dog cluster alter-copy --min-copies auto", "likewise, except where one node's loss would stop writes"}}));
   add_redundancy_options(sub, arguments->copies, arguments->policy);
   add_min_copies_option(sub, arguments->min_copies, "no minimum");
   sub->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });

@@ -6,6 +6,7 @@
 #include "apps/dog/cluster/pool_report.hpp"
 #include "apps/dog/cluster/service_redundancy.hpp"
 #include "apps/dog/protection/protection.hpp"
+#include "apps/dog/vdi/durable_writes.hpp"
 #include "core/api/size_text.hpp"
 #include "core/base/node_labels.hpp"
 
@@ -16,6 +17,7 @@ namespace {
 struct PoolArguments {
   std::string name, node_class, domain, policy, quota;
   unsigned copies = 0;
+  std::optional<bool> durable_writes;
   bool yes = false, dry_run = false;
 };
 
@@ -37,19 +39,23 @@ client::PoolSet pool_request(const PoolArguments& arguments, bool create) {
           arguments.domain,
           wish.copies,
           wish.policy,
-          pool_quota_argument(arguments.quota)};
+          pool_quota_argument(arguments.quota),
+          false,
+          arguments.durable_writes};
 }
 
 std::string pool_settings_text(const client::PoolEntry& pool) {
-  return fmt::format("{}{}, failure domain {}, {} for new VDIs, {}", counted(pool.nodes.size(), "node", "nodes"),
+  return fmt::format("{}{}, failure domain {}, {} for new VDIs, {}{}", counted(pool.nodes.size(), "node", "nodes"),
                      pool.node_class.empty() || pool.node_class == any_class ? "" : " of class " + pool.node_class,
                      pool.domain, to_string(usual_redundancy(pool)),
-                     pool.quota == 0 ? "no quota" : "quota " + client::format_size(pool.quota));
+                     pool.quota == 0 ? "no quota" : "quota " + client::format_size(pool.quota),
+                     pool.durable_writes ? ", durable writes" : "");
 }
 
 void create_pool(const Options& options, Client& client, const PoolArguments& arguments) {
   const client::PoolSet request = pool_request(arguments, true);
   expect_pools_level(client);
+  expect_durable_writes(client, request.durable_writes);
   client.call(request);
   const auto pool = pool_named(client, request.name);
   print_result(options, pool_settings_json(pool),
@@ -59,10 +65,12 @@ void create_pool(const Options& options, Client& client, const PoolArguments& ar
 void change_pool(const Options& options, Client& client, const PoolArguments& arguments) {
   const client::PoolSet request = pool_request(arguments, false);
   if (request.node_class.empty() && request.domain.empty() && request.copies + request.policy == 0 &&
-      request.quota == 0)
+      request.quota == 0 && !request.durable_writes)
     throw CommandError(exit_code::usage,
-                       "specify what to change: --class, --failure-domain, --copies, --copy-policy or --quota");
+                       "specify what to change: --class, --failure-domain, --copies, --copy-policy, --quota or "
+                       "--durable-writes");
   expect_pools_level(client);
+  expect_durable_writes(client, request.durable_writes);
   client::PoolSet preview = request;
   preview.dry_run = true;
   const bool moves = client.report<client::PoolSetPreview>(preview).moves_data;
@@ -106,6 +114,7 @@ void add_pool_settings(CLI::App* command, PoolArguments& arguments, const std::s
   add_redundancy_options(command, arguments.copies, arguments.policy, " of new VDIs" + inherited);
   command->add_option("--quota", arguments.quota, "Limit on the sum of the sizes of its VDIs, such as 10T, or none")
       ->type_name("SIZE");
+  add_durable_writes_option(command, arguments.durable_writes, " to its VDIs");
 }
 
 }  // namespace
@@ -126,7 +135,7 @@ void add_pool_commands(CLI::App& app, const Options& options, Client& client) {
   add_pool_settings(sub, *arguments, "; default: as in the default pool");
   sub->callback([&options, &client, arguments] { create_pool(options, client, *arguments); });
 
-  sub = command("set", "Change the class, failure domain, default redundancy or quota of a pool");
+  sub = command("set", "Change the class, failure domain, default redundancy, quota or durability of a pool");
   sub->footer(examples({{"dog pool set fast --quota none", "remove the quota"},
                         {"dog pool set default --failure-domain rack", "asks first if that moves data"}}));
   add_pool_settings(sub, *arguments, "");

@@ -53,6 +53,7 @@ void print_pool_summary(const PoolFigures& figures) {
   line("Quota:", pool.quota == 0 ? "none"
                                  : fmt::format("{}, {} left", format_size(pool.quota),
                                                format_size(pool.quota - std::min(pool.quota, pool.provisioned))));
+  line("Durable writes:", pool.durable_writes ? "on" : "off");
   line("Used:", used_text(used));
   line("Writable:", fmt::format("about {}; the nodes have {} free of {}", format_size(space.writable),
                                 format_size(space.raw_free), format_size(space.raw_total)));
@@ -81,7 +82,8 @@ json pool_settings_json(const client::PoolEntry& pool) {
           {"failure_domain", pool.domain},
           {"copies", pool.copies},
           {"policy", policy_json(pool.policy)},
-          {"quota", pool.quota == 0 ? json() : json(pool.quota)}};
+          {"quota", pool.quota == 0 ? json() : json(pool.quota)},
+          {"durable_writes", pool.durable_writes}};
 }
 
 json pools_json(const std::vector<PoolFigures>& pools) {
@@ -94,22 +96,28 @@ void print_pools(const Options& options, const std::vector<PoolFigures>& pools) 
   std::vector<Table::Column> columns{{"POOL"}, {"CLASS"}, {"DOMAIN"}, {"REDUNDANCY"}};
   for (const char* title : {"NODES UP", "VDIS", "PROVISIONED", "QUOTA", "USED", "WRITABLE"})
     columns.push_back({title, Table::Align::right});
+  const bool any_durable = options.output != "plain" &&
+                           std::ranges::any_of(pools, [](const auto& each) { return each.pool.durable_writes; });
+  if (any_durable) columns.push_back({"DURABLE WRITES"});
   Table table(columns);
   std::set<NodeId> seen;
   bool shared = false;
   for (const auto& [pool, space, used] : pools) {
     for (const client::PoolNode& node : pool.nodes) shared |= !seen.insert(node.id).second;
     const std::size_t up = pool_nodes_up(pool);
-    table.add({{pool.name},
-               text_cell(pool.node_class),
-               {pool.domain},
-               {to_string(usual_redundancy(pool))},
-               {fmt::format("{}/{}", up, pool.nodes.size()), up < pool.nodes.size() ? Tone::bad : Tone::plain},
-               {std::to_string(pool.vdis)},
-               size_cell(pool.provisioned),
-               pool.quota == 0 ? Table::Cell{"-"} : size_cell(pool.quota),
-               used_cell(used),
-               size_cell(space.writable)});
+    std::vector<Table::Cell> row{
+        {pool.name},
+        text_cell(pool.node_class),
+        {pool.domain},
+        {to_string(usual_redundancy(pool))},
+        {fmt::format("{}/{}", up, pool.nodes.size()), up < pool.nodes.size() ? Tone::bad : Tone::plain},
+        {std::to_string(pool.vdis)},
+        size_cell(pool.provisioned),
+        pool.quota == 0 ? Table::Cell{"-"} : size_cell(pool.quota),
+        used_cell(used),
+        size_cell(space.writable)};
+    if (any_durable) row.push_back({pool.durable_writes ? "on" : "off"});
+    table.add(std::move(row));
   }
   print(options, table);
   if (shared && options.output != "plain") fmt::print("Pools that share nodes also share their writable space.\n");

@@ -34,6 +34,8 @@ void warn_of_local_settings(Client& client, const std::vector<std::string>& vdis
     if (settings.min_copies != 0) names.emplace_back("min-copies");
     if (settings.limits != cluster::IoLimits{}) names.emplace_back("I/O limits");
     if (settings.is_protected) names.emplace_back("protection");
+    const auto details = client.report<client::VdiDetailsPage>(client::VdiDetails{vdi}).entries;
+    if (!details.empty() && details.front().durable_writes) names.emplace_back("durable writes");
     if (!names.empty())
       fmt::print(stderr, "note: these settings of '{}' are not mirrored, so set them on the other cluster too: {}\n",
                  client::printable(vdi), fmt::join(names, ", "));

@@ -19,6 +19,7 @@
 #include "apps/dog/vdi/commands_limit.hpp"
 #include "apps/dog/vdi/commands_move.hpp"
 #include "apps/dog/vdi/conversion.hpp"
+#include "apps/dog/vdi/durable_writes.hpp"
 #include "apps/dog/vdi/internal_guard.hpp"
 #include "apps/dog/vdi/limits_text.hpp"
 #include "apps/dog/vdi/min_copies.hpp"
@@ -40,6 +41,7 @@ struct VdiArguments {
   std::string size;
   unsigned copies = 0;
   std::optional<unsigned> min_copies;
+  std::optional<bool> durable_writes;
   std::string policy, pool = "default", only_pool;
   bool no_wait = false;
   bool allow_shrink = false;
@@ -103,6 +105,7 @@ void add_status(json& out, Client& client, const client::VdiListing& listing, co
   out["moving_to"] = text_or_null(details.next_pool);
   out["shares_from"] = text_or_null(details.shared_pool);
   out["limits"] = limits_json(details.limits);
+  add_durable_writes(out, details);
   out["owner_name"] = client.names().as_json(vdi.owner);
   out["pinned_to"] = text_or_null(vdi.status.pinned_to);
 }
@@ -125,7 +128,10 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   expect_disk_size(size);
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   expect_min_copies(client, arguments.min_copies, wish, arguments.pool);
+  expect_durable_writes(client, arguments.durable_writes);
   create_in_pool(client, arguments.name, size, arguments.pool, wish);
+  if (arguments.durable_writes)
+    client.call(client::VdiSet{arguments.name, {.durable_writes = arguments.durable_writes}});
   if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
   const auto made = find_changed(client, arguments.name, "the VDI was created");
   warn_if_degraded(options, client, made);
@@ -317,6 +323,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
     add_stored(out, used);
     out["shared"] = shared ? json(*shared) : json();
     out["min_copies"] = floor.as_json();
+    out["min_copies_auto"] = floor.is_auto();
     add_status(out, client, listing, vdi);
     out["clients"] = json::array();
     for (const auto& user : users.users)
@@ -337,6 +344,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
       more.shared_pool.empty() ? "" : fmt::format("; shares data in pool '{}'", client::printable(more.shared_pool)));
   if (!vdi.snapshot) fmt::print("Limits:     {}\n", limits_text(more.limits));
   fmt::print("Min copies: {}\n", floor.text());
+  if (!vdi.snapshot) fmt::print("Writes:     durable writes are {}\n", durable_writes_text(more));
   fmt::print("Created:    {}\n", cluster::time_text(vdi.status.details.created_s));
   if (vdi.status.details.is_protected) fmt::print("Protected:  from deletion\n");
   if (vdi.status.details.read_only) fmt::print("Read-only:  yes\n");
@@ -436,6 +444,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
   add_redundancy_options(create_command, arguments->copies, arguments->policy, "; default: the pool's");
   add_pool_option(create_command, arguments->pool, "Pool that stores the VDI")->capture_default_str();
   add_min_copies_option(create_command, arguments->min_copies, "the cluster's minimum");
+  add_durable_writes_option(create_command, arguments->durable_writes, "");
   create_command->callback([&options, &client, arguments] { create(options, client, *arguments); });
 
   auto* resize_command = command("resize", "Grow or shrink a VDI");
@@ -468,6 +477,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
 
   add_move_command(*vdi, options, client);
   add_limit_command(*vdi, options, client);
+  add_set_command(*vdi, options, client);
 
   add_delete_commands(*vdi, options, client);
   auto* list_command = vdi->add_subcommand("list", "List VDIs")->alias("ls");

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "apps/dog/arguments/quantities.hpp"
 #include "apps/dog/cluster/pools.hpp"
 #include "core/admin/handlers/min_copies_requests.hpp"
 #include "core/api/printable_text.hpp"
@@ -9,21 +10,27 @@
 namespace sd::dog {
 
 void add_min_copies_option(CLI::App* command, std::optional<unsigned>& replicas, const std::string& zero) {
+  const auto take = [&replicas](const std::string& text) {
+    replicas = read_min_copies(text);
+    if (!replicas)
+      throw CommandError(exit_code::usage, fmt::format("--min-copies: '{}' is neither auto nor a number from 0 to {}",
+                                                       text, limits::max_copies));
+  };
   command
-      ->add_option_function<unsigned>(
-          "--min-copies", [&replicas](const unsigned& number) { replicas = number; },
-          "Writes wait while fewer copies (with erasure coding: strips) can be written; 0: " + zero)
-      ->check(CLI::Range(0u, static_cast<unsigned>(limits::max_copies)))
-      ->type_name("N");
+      ->add_option_function<std::string>("--min-copies", take,
+                                         "Writes wait while fewer copies (with erasure coding: strips) can be written; "
+                                         "auto: follow the redundancy, so that writes outlast one loss; 0: " +
+                                             zero)
+      ->type_name("N|auto");
 }
 
 void expect_min_copies(Client& client, std::optional<unsigned> replicas, RedundancyWish wish, const std::string& pool) {
   if (!replicas) return;
   const auto cluster = cluster_report(client);
   const auto upgrade = client.report<client::UpgradeReport>(client::UpgradeStatus{});
-  if ((cluster.formatted ? upgrade.level : upgrade.possible) < min_copies_level)
-    throw CommandError(exit_code::failed,
-                       "--min-copies needs format level 4: upgrade all nodes, then run `dog upgrade finalize`");
+  const auto level = cluster.formatted ? upgrade.level : upgrade.possible;
+  if (const std::string problem = client::min_copies_level_problem(*replicas, level); !problem.empty())
+    throw CommandError(exit_code::failed, problem);
   const Redundancy redundancy = wish.copies == 0 && wish.policy == 0 ? usual_redundancy(pool_named(client, pool))
                                                                      : redundancy_of(wish.copies, wish.policy);
   const std::string problem = client::min_copies_problem(*replicas, redundancy);
@@ -37,7 +44,7 @@ void set_min_copies(Client& client, const std::string& vdi, unsigned replicas) {
 void print_min_copies(const Options& options, Client& client, const std::string& vdi) {
   const MinCopies floor(client, vdi);
   if (options.json)
-    fmt::print("{}\n", json({{"min_copies", floor.as_json()}}).dump(2));
+    fmt::print("{}\n", json({{"min_copies", floor.as_json()}, {"min_copies_auto", floor.is_auto()}}).dump(2));
   else if (vdi.empty())
     fmt::print("Writes need {}, except to VDIs that have their own minimum.\n", floor.text());
   else
@@ -54,7 +61,9 @@ MinCopies::MinCopies(Client& client, const std::string& vdi) {
 
 std::string MinCopies::text() const {
   if (!report_) return "unknown";
-  return report_->strips ? counted(report_->replicas, "strip", "strips") : counted(report_->replicas, "copy", "copies");
+  const std::string count =
+      report_->strips ? counted(report_->replicas, "strip", "strips") : counted(report_->replicas, "copy", "copies");
+  return is_auto() ? count + " (auto)" : count;
 }
 
 }  // namespace sd::dog

@@ -7,7 +7,7 @@
 
 namespace sd::dog {
 
-// `zero` says what 0 means.
+// `zero` says what 0 means. The word auto gives cluster::auto_min_copies.
 void add_min_copies_option(CLI::App* command, std::optional<unsigned>& replicas, const std::string& zero);
 
 // Before a command changes anything: throws if the floor cannot be set afterwards. Without a wish for a redundancy,
@@ -24,8 +24,9 @@ class MinCopies {
   MinCopies(Client& client, const std::string& vdi);
 
   bool is_set() const { return report_ && report_->own; }
+  bool is_auto() const { return report_ && report_->automatic; }
   json as_json() const { return report_ ? json(report_->replicas) : json(); }
-  std::string text() const;  // "2 copies", "5 strips"
+  std::string text() const;  // "2 copies", "5 strips (auto)"
 
  private:
   std::optional<client::MinCopiesReport> report_;  // empty: the node is of an older release

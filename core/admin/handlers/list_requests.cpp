@@ -46,7 +46,9 @@ static VdiDetailsEntry details_of(const cluster::State& state, const cluster::Vd
           shared ? shared->name : "",
           vdi.charged,
           io_limits_of(state, vdi),
-          vdi.token};
+          vdi.token,
+          vdi.durable_writes,
+          state.pools.at(vdi.pool).durable_writes};
 }
 
 void ListRequests::add_status(VdiPage& page, bool by_name) {

@@ -4,7 +4,9 @@
 
 namespace sd::client {
 
-// Why `replicas` is no floor for this redundancy; empty if it is one, or 0.
+// Why a cluster at this level cannot have that floor; empty if it can.
+std::string min_copies_level_problem(unsigned replicas, Level level);
+// Why `replicas` is no floor for this redundancy; empty if it is one, 0, or cluster::auto_min_copies.
 std::string min_copies_problem(unsigned replicas, Redundancy redundancy);
 
 class MinCopiesRequests {

@@ -34,6 +34,7 @@ void PoolRequests::on(PoolList&) {
     const Redundancy usual = cluster::default_redundancy(state, pool);
     PoolEntry& entry = entries[id];
     entry = {id, pool.name, pool.node_class, pool.domain, usual.size(), usual.policy(), pool.quota};
+    entry.durable_writes = pool.durable_writes;
     for (const auto& [node, member] : state.members)
       if (std::string domain = cluster::domain_of(pool, member); !domain.empty())
         entry.nodes.push_back({node, std::move(domain), member.vnodes, member.up, member.has_share()});
@@ -52,7 +53,7 @@ void PoolRequests::on(PoolList&) {
 void PoolRequests::on(PoolSet& request) {
   static_assert(PoolSet::no_quota == cluster::SetPool::no_quota);
   const cluster::SetPool set{request.name,   request.create, request.node_class, request.domain,
-                             request.copies, request.policy, request.quota};
+                             request.copies, request.policy, request.quota,      request.durable_writes};
   if (!request.dry_run)
     return call_.propose_checked(set, (set.create ? "create pool " : "change pool ") + quoted(set.name));
   if (!call_.usable() || call_.refuses(objection(call_.backend.state(), set))) return;

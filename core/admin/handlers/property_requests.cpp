@@ -14,6 +14,7 @@ static std::string describe_changes(const VdiSet& request, const Backend& backen
   if (to.limits) add("set the limits of");
   if (to.charge) add("set the quota charge of");
   if (to.token) add("set the creation token of");
+  if (to.durable_writes) add(*to.durable_writes ? "turn on durable writes for" : "turn off durable writes for");
   if (to.pin) add(*to.pin != 0 ? "pin" : "unpin");
   if (text.empty()) add("change");
   return text + " VDI " + quoted(request.name) + (to.pin.value_or(0) != 0 ? " to " + backend.name_of(*to.pin) : "");
@@ -21,7 +22,8 @@ static std::string describe_changes(const VdiSet& request, const Backend& backen
 
 void PropertyRequests::on(VdiSet& request) {
   const cluster::VdiProperties& to = request.to;
-  const cluster::Vdi* vdi = to.limits || to.charge ? call_.changeable(request.name) : call_.live(request.name);
+  const cluster::Vdi* vdi =
+      to.limits || to.charge || to.durable_writes ? call_.changeable(request.name) : call_.live(request.name);
   if (!vdi || call_.refuses(cluster::level_objection(call_.backend.state()))) return;
   const NodeId pin = to.pin.value_or(0);
   if (pin != 0 && !accepts_vdis(pin)) return;

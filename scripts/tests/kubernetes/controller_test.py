@@ -95,6 +95,21 @@ def test_a_refused_clone_takes_no_snapshot_of_its_source(cluster, csi, expected,
     assert node.dog("vdi", "tree") == before
 
 
+def test_a_class_sets_the_minimum_and_durable_writes(cluster, csi):
+    def settings(volume):
+        info = cluster.nodes[0].dog("vdi", "info", volume)
+        return info["min_copies"], info["durable_writes"]
+
+    cluster.nodes[0].dog("cluster", "alter-copy", "--min-copies", 2)
+    volume = csi.create("a", copies="2", min_copies="auto", durable_writes="on")
+    assert settings(volume) == (1, True)
+    assert settings(csi.create("b", source=volume, copies="2")) == (2, False)
+    log = csi.socket.with_suffix(".log").read_text()
+    assert "'csi-b' stop whenever one node is down" in log and "'csi-a' stop" not in log
+    with refused("INVALID_ARGUMENT.*on or off"):
+        csi.create("c", durable_writes="1")
+
+
 def test_sizes_and_the_capacity_follow_the_capability(cluster, csi):
     small = csi.create("a", 1, access=SHARED)
     with refused("ALREADY_EXISTS"):

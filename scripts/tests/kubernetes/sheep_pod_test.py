@@ -68,7 +68,8 @@ def pods(cluster, request):
 
 
 def test_a_restarted_pod_is_ready_only_with_full_redundancy(pods):
-    assert json.loads(pods[0].dog("--json", "vdi", "info", "kept"))["min_copies"] == 2
+    info = json.loads(pods[0].dog("--json", "vdi", "info", "kept"))
+    assert (info["min_copies"], info["min_copies_auto"]) == (2, True)
     pods[0].dog("cluster", "recover", "disable")
     pods[2].kill()
     pods[0].dog("vdi", "write", "kept", data=b"b" * 512)
