@@ -109,6 +109,10 @@ bool Replica::is_fenced(NodeId from, const Request& request) {
 }
 
 void Replica::answer_space(NodeId from, const Request& request) {
+  if (request.trims) {
+    context_.answer(from, context_.reply_to(request, reserve_low_ ? Status::no_space : Status::ok, std::nullopt));
+    return;
+  }
   const Status status = !context_.reserve.fits(limits::object_size)        ? Status::no_space
                         : context_.copying.size() >= max_pulls_for_retries ? Status::busy
                                                                            : Status::ok;

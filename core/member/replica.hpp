@@ -52,6 +52,7 @@ class Replica {
   void tick(Time now, ReplicaEffects& out);
   Time next_deadline() const;
   void set_full(bool full) { context_.full = full; }
+  void set_reserve_low(bool low) { reserve_low_ = low; }  // less than half of it is left
   void set_nearly_full(bool nearly_full) { context_.nearly_full = nearly_full; }
   // Pulls leave so many bytes free.
   void keep_free(std::uint64_t bytes) { context_.reserve.keep_free(bytes); }
@@ -107,6 +108,7 @@ class Replica {
   member_detail::SurplusScan surplus_;
   Time next_epoch_request_ = 0;
   bool member_ = false;  // as it was said last
+  bool reserve_low_ = false;
   std::uint64_t moved_objects_ = 0;
   bool moved_ = false;  // an object has just moved or caught up, and requests may wait for it
   Time next_tick_ = 0;

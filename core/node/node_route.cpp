@@ -178,6 +178,7 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   identity.note_level(control.state().level, pool, fx.disk);
   const std::uint64_t space_left = store->space_left();
   replica->set_full(space_left < options.reserve_bytes);
+  replica->set_reserve_low(space_left < options.reserve_bytes / 2);
   replica->set_nearly_full(space_left < storage.keep_free());
   peers.follow_group(now, fx);
   peers.flush_outbox(now, fx);

@@ -95,6 +95,7 @@ struct Op {
   bool asked_for_room = false;    // write: full members were asked since it came
   bool met_full_journal = false;  // write: a replica has refused it for that reason once
   bool trims = false;             // write, zero: ObjectRequest::trims
+  bool uses_reserve = false;      // write with `trims`, room: see room.hpp
   bool exactly_once = false;      // write, zero, recall: made at retries_level
   bool loses = false;  // zero of a whole new object: its blocks are lost instead. Ends with not_found if it is not new
   std::uint16_t row_strips = 0;  // write: see IoRequest

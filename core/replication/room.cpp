@@ -20,15 +20,24 @@ bool all_set(const std::string& blocks, std::uint32_t offset, std::uint32_t leng
 Room::Verdict Room::judge(Context& context, Object& object, const Op& op) {
   if (question_ != 0) return Verdict::wait;
   if (op.kind == Op::Kind::zero) blocks_.clear();
+  if (op.uses_reserve) return judge_move(context, object, op);
   if (op.kind != Op::Kind::write || op.trims || context.full.empty()) return Verdict::go;
   for (const NodeId member : object.acting) {
     if (!contains(context.full, member) || holds(object, member, op)) continue;
     // Only an answer that is newer than the write refuses it: space may have come back.
     if (op.asked_for_room && blocks_.contains(member)) return Verdict::refuse;
-    ask(context, object);
+    ask(context, object, false);
     return Verdict::wait;
   }
   return Verdict::go;
+}
+
+Room::Verdict Room::judge_move(Context& context, Object& object, const Op& write) {
+  if (context.shortfall.contains(object.oid)) return Verdict::refuse;  // the data would lose a replica
+  if (write.asked_for_room && has_reserve_) return *has_reserve_ ? Verdict::go : Verdict::refuse;
+  has_reserve_ = true;
+  ask(context, object, true);
+  return Verdict::wait;
 }
 
 bool Room::holds(const Object& object, NodeId member, const Op& write) const {
@@ -42,13 +51,15 @@ bool Room::holds(const Object& object, NodeId member, const Op& write) const {
   return true;
 }
 
-void Room::ask(Context& context, Object& object) {
-  for (const std::uint64_t id : object.waiting) context.ops.find(id)->asked_for_room = true;
+void Room::ask(Context& context, Object& object, bool for_reserve) {
+  for (const std::uint64_t id : object.waiting)
+    if (Op& op = *context.ops.find(id); op.uses_reserve == for_reserve) op.asked_for_room = true;
   Op question;
   question.kind = Op::Kind::room;
+  question.uses_reserve = for_reserve;
   question.object = &object;
   for (const NodeId member : object.acting)
-    if (contains(context.full, member)) question.waiting_for.push_back(member);
+    if (for_reserve || contains(context.full, member)) question.waiting_for.push_back(member);
   question_ = context.ops.insert(std::move(question));
   repeat(context, *context.ops.find(question_));
 }
@@ -58,8 +69,13 @@ void Room::repeat(Context& context, Op& question) const {
   question.sent = context.now;
   for (const NodeId member : question.waiting_for) {
     peer::ObjectRequest request = context.make(peer::ObjectRequest::Op::read, question_, object.oid);
-    request.blocks = true;
-    if (object.redundancy.coded()) request.strip = object.strip_of(member);
+    if (question.uses_reserve) {
+      request.op = peer::ObjectRequest::Op::space;
+      request.trims = true;
+    } else {
+      request.blocks = true;
+      if (object.redundancy.coded()) request.strip = object.strip_of(member);
+    }
     context.send(member, std::move(request));
   }
 }
@@ -67,7 +83,10 @@ void Room::repeat(Context& context, Op& question) const {
 bool Room::on_reply(Context& context, Op& question, NodeId from, const peer::ObjectReply& reply) {
   if (reply.generation != context.generation) return false;
   const bool told = reply.status == Status::ok && total_size(reply.payload) == limits::blocks_per_object / 8;
-  blocks_[from] = told ? std::string(joined(reply.payload, context.pool).text()) : std::string();
+  if (!question.uses_reserve)
+    blocks_[from] = told ? std::string(joined(reply.payload, context.pool).text()) : std::string();
+  else if (reply.status != Status::ok)
+    has_reserve_ = false;
   member_set::take(question.waiting_for, from);
   if (!question.waiting_for.empty()) return false;
   context.ops.erase(std::exchange(question_, 0));

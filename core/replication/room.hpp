@@ -5,14 +5,21 @@
 // and a guest must be able to make it: its file system cannot even delete a file without. So the owner asks the full
 // members which blocks of the object they hold, and remembers that until something is trimmed.
 //
+// A write with Op::uses_reserve moves data in order to free space, so it goes to full members too. The owner asks all
+// members first whether half of their reserve is left, because their stores refuse writes not far below that.
+//
 // Nothing here decides what is safe: a member still refuses what it cannot take.
 #pragma once
 #include <map>
+#include <optional>
 #include <string>
 
 #include "core/replication/context.hpp"
 
 namespace sd::replication {
+
+// A `space` request with `trims` asks for half of the reserve, and a selection to adopt can allow using it.
+inline constexpr Level reserve_moves_level = 6;
 
 // Of one object that is ready.
 class Room {
@@ -27,11 +34,13 @@ class Room {
   void forget(Context& context);
 
  private:
-  void ask(Context& context, Object& object);
+  Verdict judge_move(Context& context, Object& object, const Op& write);
+  void ask(Context& context, Object& object, bool for_reserve);
   bool holds(const Object& object, NodeId member, const Op& write) const;
 
   std::uint64_t question_ = 0;            // the operation that asks; 0: none
   std::map<NodeId, std::string> blocks_;  // of each member's copy or strip: a bit for each, set if it is allocated
+  std::optional<bool> has_reserve_;       // all members have half of it left; nothing: they were not asked
 };
 
 }  // namespace sd::replication

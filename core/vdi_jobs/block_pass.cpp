@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
+#include "core/replication/room.hpp"
+#include "core/vdi_jobs/coded_rows.hpp"
 
 namespace sd {
 
@@ -12,7 +14,8 @@ constexpr std::uint32_t window_objects = 64;
 constexpr std::size_t pass_requests_at_once = 32;
 constexpr std::size_t blocks_moved_at_once = limits::blocks_per_object;  // the extra space that a merge needs
 constexpr std::uint64_t merge_ratio = 2;
-constexpr std::size_t max_trimmed_objects = 65536;  // 3 MB; others are trimmed again in each pass
+constexpr std::size_t max_objects_with_zeros = 16384;  // 5 MB; the zeros of others are tried again in each pass
+constexpr std::uint32_t max_stalls = 20;  // steps to wait for the stores to return the space that was freed
 
 // The blocks of the object that the entry inherits from its parent, wholly or in part.
 Blocks inherited_blocks(const cluster::Vdi& vdi, std::uint64_t index) {
@@ -20,6 +23,8 @@ Blocks inherited_blocks(const cluster::Vdi& vdi, std::uint64_t index) {
   const std::uint64_t blocks = (bytes + limits::block_size - 1) / limits::block_size;
   return blocks_between(0, static_cast<std::uint32_t>(std::min<std::uint64_t>(blocks, limits::blocks_per_object)));
 }
+
+ec::Geometry geometry_of(const cluster::Vdi& vdi) { return ec::Geometry(vdi.redundancy(Oid::data(vdi.vid, 0))); }
 
 // Writes that were in flight when the entry was frozen may still copy from its ancestors.
 bool has_readers(const cluster::Vdi& vdi) { return !vdi.hidden || !vdi.sealed; }
@@ -44,6 +49,7 @@ IoRequest& BlockPass::send(const cluster::Vdi& to, IoRequest::Kind kind, std::ui
 }
 
 void BlockPass::begin(Requests& out) {
+  if (std::exchange(memory_.generation, state_.generation(vid_)) != state_.generation(vid_)) memory_.zeros.clear();
   begin_round(Round::trim);
   pump(out);
 }
@@ -74,17 +80,18 @@ void BlockPass::take(const Sent& sent, Status status, const Payload& payload) {
   const bool has_layers = status == Status::ok && sent.request.kind == IoRequest::Kind::layers;
   const std::vector<Layer> layers = has_layers ? Layer::decode(payload) : std::vector<Layer>{};
   if (has_layers && layers.size() != sent.request.length) status = Status::invalid;
+  const auto index = static_cast<std::uint32_t>(sent.request.offset / limits::object_size);
+  if (step_ == Step::adopt) window_[index - first_].adopted = status;
   if (status != Status::ok) {
     if (status_ == Status::ok) status_ = status;
-    if (step_ == Step::free)
-      memory_.trimmed.erase(static_cast<std::uint32_t>(sent.request.offset / limits::object_size));
+    if (step_ == Step::free) memory_.zeros.erase(index);
     return;
   }
   switch (step_) {
     case Step::list:
     case Step::list_parent: on_listed(sent.request, payload); return;
     case Step::look:
-      for (std::size_t i = 0; i < layers.size(); ++i) window_[i].layer = layers[i];
+      for (std::uint32_t i = 0; i < layers.size(); ++i) on_looked(first_ + i, layers[i]);
       return;
     case Step::survey: on_visited(*from, layers); return;
     case Step::measure:
@@ -124,11 +131,12 @@ void BlockPass::advance() {
       if (status == Status::stale) return begin_survey(durable_);
       return status == Status::ok ? visit_next() : give_up_window(status);
     case Step::adopt:
-      if (status != Status::ok) path_.clear();  // typically for lack of space: the rest stays shared
+      // Typically for lack of space: the rest stays shared.
+      if (status != Status::ok && round_ == Round::merge) path_.clear();
       return begin_survey(true);
     case Step::free:
       failed_ = failed_ || status != Status::ok;
-      if (status != Status::ok) path_.clear();
+      if (status != Status::ok && round_ == Round::merge) path_.clear();
       return end_window();
     case Step::measure: return next_window();
     case Step::done: return;
@@ -147,9 +155,11 @@ void BlockPass::begin_round(Round round) {
 
 void BlockPass::end_round() {
   step_ = Step::done;
-  if (round_ != Round::trim || failed_ || kept_ == 0 || !memory_.pool) return;
+  if (round_ == Round::measure || round_ == Round::merge || kept_ == 0 || !memory_.pool) return;
   path_ = only_path();
-  if (!path_.empty()) begin_round(Round::measure);
+  if (path_.empty()) return;
+  if (round_ == Round::trim && has_split_rows_) return begin_round(Round::rows);
+  if (!failed_) begin_round(Round::measure);
 }
 
 std::vector<cluster::DiskId> BlockPass::only_path() const {
@@ -225,16 +235,42 @@ void BlockPass::give_up_window(Status status) {
       if (window_[i].listed) listed_.emplace(first_ + i, window_[i].has_base);
   } else {
     failed_ = true;
-    path_.clear();
+    if (round_ == Round::merge) path_.clear();
   }
   next_window();
 }
 
 void BlockPass::end_window() {
-  if (round_ == Round::merge && offer()) return;
-  for (const Object& object : window_)
-    if (object.layer.own) kept_ += std::max<std::size_t>((object.layer.held & object.seen).count(), 1);
+  if (round_ == Round::rows) {
+    review_moves();
+    path_ = only_path();
+  }
+  if (round_ != Round::trim && offer()) return;
+  for (std::uint32_t i = 0; i < window_.size(); ++i) {
+    const Object& object = window_[i];
+    if (!object.layer.own) continue;
+    kept_ += std::max<std::size_t>((object.layer.held & object.seen).count(), 1);
+    has_split_rows_ = has_split_rows_ || (coded_ && blocks_in_split_rows(first_ + i, object).any());
+  }
   next_window();
+}
+
+void BlockPass::on_looked(std::uint32_t index, const Layer& layer) {
+  Layer& known = window_[index - first_].layer;
+  known = layer;
+  const auto at = memory_.zeros.find(index);
+  if (at == memory_.zeros.end()) return;
+  Memory::Zeros& zeros = at->second;
+  zeros.freed &= layer.held;
+  known.held &= ~zeros.freed;
+  zeros.unmoved &= known.held;
+  if (zeros.freed.none() && zeros.unmoved.none()) memory_.zeros.erase(at);
+}
+
+// Null if no more objects can be remembered.
+BlockPass::Memory::Zeros* BlockPass::zeros_of(std::uint32_t index) {
+  const bool fits = memory_.zeros.size() < max_objects_with_zeros || memory_.zeros.contains(index);
+  return coded_ && fits ? &memory_.zeros[index] : nullptr;
 }
 
 // --- Which blocks are seen
@@ -245,7 +281,7 @@ void BlockPass::begin_survey(bool durable) {
   visits_.clear();
   std::vector<Blocks> open;
   for (Object& object : window_) {
-    object.seen.reset();
+    object.seen = object.below = object.between = {};
     open.push_back(object.layer.own ? object.matters() : Blocks{});
   }
   if (!SD_BUG(release_shared)) visit_children(vid_, std::move(open));
@@ -289,50 +325,76 @@ void BlockPass::on_visited(const cluster::Vdi& heir, const std::vector<Layer>& l
   for (std::size_t i = 0; i < window_.size(); ++i) {
     const Blocks covered = SD_BUG(punch_seen) ? blocks_of(pieces_of(layers[i].covered())) : layers[i].covered();
     open[i] &= ~covered & inherited_blocks(heir, first_ + i);
-    if (visited_sees_) window_[i].seen |= open[i];
+    Object& object = window_[i];
+    if (visited_sees_) object.seen |= open[i];
+    object.below |= layers[i].held;
+    object.between = visited_sees_ ? object.between & ~covered : object.between | layers[i].held;
   }
   if (!visited_sees_) visit_children(heir.vid, std::move(open));
 }
 
 // --- Freeing and moving
 
-Blocks BlockPass::garbage(std::uint32_t index, const Object& object) const {
-  if (!coded_) return object.layer.held & ~object.seen;
-  const auto trimmed = memory_.trimmed.find(index);
-  return blocks_of(pieces_of(object.layer.held) & ~pieces_of(object.seen) &
-                   ~(trimmed == memory_.trimmed.end() ? 0 : trimmed->second));
-}
-
 void BlockPass::end_survey() {
   step_ = Step::free;
   for (std::uint32_t i = 0; i < window_.size(); ++i) {
     Object& object = window_[i];
-    if (!object.layer.own || (object.seen.any() && garbage(first_ + i, object).none())) continue;
+    if (!object.layer.own || (object.seen.any() && (object.layer.held & ~object.seen).none())) continue;
     if (!durable_) return begin_survey(true);
     if (object.seen.any()) {
       punch(first_ + i, object);
     } else {
       send(entry(), IoRequest::Kind::drop, first_ + i, 1);
-      memory_.trimmed.erase(first_ + i);
+      memory_.zeros.erase(first_ + i);
       object.layer = {};
     }
   }
 }
 
-// One request for each gap between the blocks that stay.
 void BlockPass::punch(std::uint32_t index, Object& object) {
-  const Blocks unseen = garbage(index, object);
-  const Blocks stays = coded_ ? blocks_of(pieces_of(object.seen)) : object.layer.held & object.seen;
-  for (std::uint32_t first = 0, end = 0; first < limits::blocks_per_object; first = end + 1) {
-    bool any = false;
-    for (end = first; end < limits::blocks_per_object && !stays.test(end); ++end) any = any || unseen.test(end);
-    if (any)
-      send(entry(), IoRequest::Kind::punch, index, std::uint64_t{end - first} * limits::block_size).offset +=
-          std::uint64_t{first} * limits::block_size;
+  const Blocks garbage = object.layer.held & ~object.seen;
+  object.layer.held &= object.seen;
+  const std::uint32_t stripe = coded_ ? geometry_of(entry()).stripe() / limits::block_size : 1;
+  for (const auto [first, end] : ranges_to_free(stripe, garbage, object.layer.held))
+    send(entry(), IoRequest::Kind::punch, index, std::uint64_t{end - first} * limits::block_size).offset +=
+        std::uint64_t{first} * limits::block_size;
+  if (Memory::Zeros* zeros = zeros_of(index)) zeros->freed |= garbage;
+}
+
+// The blocks that the reader needs to complete these rows: the entry's, and those of hidden entries in between.
+Blocks BlockPass::blocks_in_split_rows(std::uint32_t index, const Object& object) const {
+  Blocks ours = object.layer.held & object.seen & object.to_move;
+  if (const auto at = memory_.zeros.find(index); at != memory_.zeros.end()) ours &= ~at->second.unmoved;
+  return split_rows(geometry_of(entry()), ours, object.below) & (ours | object.between);
+}
+
+// What the only reader is to copy of the object in this round.
+Layer BlockPass::selection(std::uint32_t index, const Object& object) const {
+  Layer wanted;
+  wanted.own = true;
+  if (round_ == Round::merge) {
+    wanted.held = object.layer.held & object.seen;
+    if (object.has_base || coded_) wanted.present = object.layer.present & pieces_of(object.seen);
+    return wanted;
   }
-  object.layer.held &= ~unseen;
-  if (coded_ && (memory_.trimmed.size() < max_trimmed_objects || memory_.trimmed.contains(index)))
-    memory_.trimmed[index] |= pieces_of(unseen);
+  const cluster::Vdi& heir = *find(path_.back());
+  if (state_.level >= coded_blocks_level && !heir.whole_pieces) wanted.held = blocks_in_split_rows(index, object);
+  // The reserve of another pool would not get the space back.
+  if (heir.pool == entry().pool && state_.level >= replication::reserve_moves_level) wanted.next = vid_;
+  return wanted;
+}
+
+// The objects of different entries are on different nodes, so an absent node may concern only the reader's.
+bool BlockPass::keeps_redundancy(std::uint32_t index) const {
+  const auto replicas = [&](Vid vid) {
+    return std::ranges::count_if(memory_.placement->acting(*state_.find(vid), Oid::data(vid, index)), [&](NodeId id) {
+      const auto* member = state_.member(id);
+      return member && member->takes_writes();
+    });
+  };
+  const auto at_reader = replicas(path_.back().vid);
+  return replicas(vid_) <= at_reader &&
+         std::ranges::all_of(path_, [&](const auto& id) { return !find(id) || replicas(id.vid) <= at_reader; });
 }
 
 // Asks the only descendant to copy the next few objects. False if none is left.
@@ -343,18 +405,42 @@ bool BlockPass::offer() {
   for (std::uint32_t i = 0; i < window_.size(); ++i) {
     Object& object = window_[i];
     if (!object.layer.own || object.offered) continue;
-    Layer wanted;
-    wanted.own = true;
-    wanted.held = object.layer.held & object.seen;
-    if (object.has_base || coded_) wanted.present = object.layer.present & pieces_of(object.seen);
-    blocks += wanted.held.count();
-    if (blocks > blocks_moved_at_once) break;
+    const Layer wanted = selection(first_ + i, object);
+    if (blocks + wanted.held.count() > blocks_moved_at_once) break;
     object.offered = true;
+    if (round_ == Round::rows && wanted.held.none()) continue;
+    if (!keeps_redundancy(first_ + i)) {
+      deferred_ = true;
+      continue;
+    }
+    blocks += wanted.held.count();
+    if (round_ == Round::rows) object.to_move = wanted.held & object.layer.held & object.seen;
     send(*heir, IoRequest::Kind::adopt, first_ + i, 1).payload = wanted.encode(*memory_.pool);
   }
   if (unsent_.empty()) return false;
   step_ = Step::adopt;
   return true;
+}
+
+// After the survey that follows a step of Round::rows. On full drives a copy can end early, and is offered again.
+void BlockPass::review_moves() {
+  bool stepped = false, moved = false;
+  for (std::uint32_t i = 0; i < window_.size(); ++i) {
+    Object& object = window_[i];
+    const std::optional<Status> status = std::exchange(object.adopted, std::nullopt);
+    if (!status) continue;
+    const bool progress = (object.to_move & ~object.seen).any();
+    stepped = true;
+    moved = moved || progress;
+    object.to_move &= object.seen;
+    if (progress || (status == Status::no_space && stalls_ < max_stalls))
+      object.offered = false;
+    else if (status != Status::ok)
+      deferred_ = true;
+    else if (Memory::Zeros* zeros = zeros_of(first_ + i))
+      zeros->unmoved |= object.to_move;
+  }
+  if (stepped) stalls_ = moved ? 0 : stalls_ + 1;
 }
 
 }  // namespace sd

@@ -6,16 +6,22 @@
 // A block that a descendant covers durably stays covered, and a hidden entry gets no new children. So a block that no
 // descendant sees is never seen again, and freeing it late or twice is harmless.
 //
-// If exactly one VDI or snapshot reads from the entry, the pass then measures the entries below it. If those are at
-// least half as large as the entry, a second round moves the rest to that descendant, 4 MB at a time, and frees it. So
-// in a run of hidden entries each is over twice as large as all later ones together, which bounds their number, and a
-// block moves only into a much larger entry, which bounds how often it is copied.
+// With erasure coding, a row whose blocks are split between two entries has parity in both. If exactly one VDI or
+// snapshot reads from the entry, another round moves the rest of those rows there, 4 MB at a time, and frees them. It
+// copies in proportion to what was overwritten and frees more than it takes, so it may use the drives' reserve.
+//
+// With one such reader the pass then measures the entries below the hidden one. If those are at least half as large, a
+// last round moves all the rest in the same steps, and frees it. So in a run of hidden entries each is over twice as
+// large as all later ones together, which bounds their number, and a block moves only into a much larger entry, which
+// bounds how often it is copied.
 #pragma once
 #include <deque>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include "core/cluster/placement.hpp"
 #include "core/cluster/state.hpp"
 #include "core/volume/io.hpp"
 #include "core/volume/layer.hpp"
@@ -27,9 +33,16 @@ class BlockPass {
   using Requests = std::vector<std::pair<std::uint64_t, IoRequest>>;  // each with the number of its reply
   // Kept from one pass to the next.
   struct Memory {
-    BufferPool* pool = nullptr;  // null: nothing is merged
+    // Blocks that the strips report as held although they are zeros, such as those of a strip that is away.
+    struct Zeros {
+      Blocks freed;
+      Blocks unmoved;  // the descendant has read them, but cannot own a block of zeros
+    };
+    BufferPool* pool = nullptr;                     // null: nothing is moved
+    const cluster::Placement* placement = nullptr;  // set with `pool`
     std::uint64_t last_number = 0;
-    std::map<std::uint32_t, Pieces> trimmed;  // by object; strips cannot report which pieces are already free
+    std::uint64_t generation = 0;          // of `zeros`: a restart or a rebuilt strip may allocate the blocks again
+    std::map<std::uint32_t, Zeros> zeros;  // by object
   };
 
   BlockPass(const cluster::State& state, const cluster::Vdi& hidden, Memory& memory)
@@ -43,17 +56,23 @@ class BlockPass {
 
   bool done() const { return step_ == Step::done; }
   bool freed() const { return freed_; }
+  bool deferred() const { return deferred_; }  // some blocks can move when nodes or space have returned
   bool left_nothing() const { return !failed_ && kept_ == 0; }  // the entry can be released
 
  private:
-  enum class Round : std::uint8_t { trim, measure, merge };
+  enum class Round : std::uint8_t { trim, rows, measure, merge };
   enum class Step : std::uint8_t { list, list_parent, look, survey, free, adopt, measure, done };
   struct Object {
     bool listed = false;    // the entry has it
     bool has_base = false;  // an ancestor has it too, so its holes hide data
     bool offered = false;   // to the descendant
     Layer layer;
-    Blocks seen;  // of those that matter, by any VDI or snapshot
+    Blocks seen;     // of those that matter, by any VDI or snapshot
+    Blocks below;    // held by any descendant
+    Blocks between;  // held by a hidden descendant, and not covered by the reader
+    // Round::rows. Only ever shrinks, so that a guest that keeps writing cannot hold the pass in one window.
+    Blocks to_move = ~Blocks{};
+    std::optional<Status> adopted;  // the reply to this step's offer
 
     Blocks matters() const { return has_base ? layer.covered() : layer.held; }
   };
@@ -86,10 +105,15 @@ class BlockPass {
   void visit_children(Vid parent, std::vector<Blocks>&& open);
   void visit_next();
   void on_visited(const cluster::Vdi& heir, const std::vector<Layer>& layers);
-  Blocks garbage(std::uint32_t index, const Object& object) const;
+  void on_looked(std::uint32_t index, const Layer& layer);
+  Memory::Zeros* zeros_of(std::uint32_t index);
   void end_survey();
   void punch(std::uint32_t index, Object& object);
+  Blocks blocks_in_split_rows(std::uint32_t index, const Object& object) const;
+  Layer selection(std::uint32_t index, const Object& object) const;
+  bool keeps_redundancy(std::uint32_t index) const;
   bool offer();
+  void review_moves();
   void end_window();
 
   const cluster::State& state_;
@@ -114,7 +138,9 @@ class BlockPass {
   std::vector<cluster::DiskId> path_;  // from the only child to the only descendant with readers; empty: no merge
   std::uint64_t kept_ = 0;             // blocks that the entry keeps, at least one for each object
   std::uint64_t below_ = 0;            // blocks of the entries on path_
-  bool freed_ = false, failed_ = false;
+  std::uint32_t stalls_ = 0;           // consecutive steps of Round::rows that have moved nothing
+  bool has_split_rows_ = false;
+  bool freed_ = false, failed_ = false, deferred_ = false;
 };
 
 }  // namespace sd

@@ -12,20 +12,22 @@ namespace sd {
 namespace {
 constexpr std::uint64_t objects_at_once = 1024;
 constexpr std::size_t fills_at_once = 1;
-constexpr Time first_pause = seconds(1), longest_pause = seconds(300);
+constexpr Time first_pause = seconds(1), longest_pause = seconds(300), longest_deferral = seconds(20);
 constexpr Time pause_per_hidden_entry = seconds(1);  // bounds the fruitless passes of the whole cluster
 constexpr Time rest_per_work = 10;  // a pause is at least this many times as long as the pass before it
 constexpr Time repeat_reclaim_after = seconds(1);
 
 }  // namespace
 
-Reclaim::Reclaim(Time now, const cluster::Vdi& hidden, const cluster::State& state, BufferPool* pool)
+Reclaim::Reclaim(Time now, const cluster::Vdi& hidden, const cluster::State& state, BufferPool* pool,
+                 const cluster::Placement* placement)
     : state_(state),
       vid_(hidden.vid),
       created_index_(hidden.created_index),
       next_(now + first_pause),
       pause_(first_pause) {
   memory_.pool = pool;
+  memory_.placement = placement;
   memory_.last_number = static_cast<std::uint64_t>(now);  // replies to an earlier Reclaim of the entry may still arrive
 }
 
@@ -79,6 +81,7 @@ void Reclaim::end_block_pass(Time now) {
   if (!pass_ || !pass_->done()) return;
   shared_ = !pass_->left_nothing();
   dropped_ = pass_->freed();
+  deferred_ = pass_->deferred();
   pass_.reset();
   end_pass(now);
 }
@@ -96,15 +99,19 @@ void Reclaim::end_pass(Time now) {
 // Where something could be given back, more may follow soon.
 void Reclaim::rest(Time now) {
   stage_ = Stage::resting;
-  const Time longest = std::max(longest_pause, state_.hidden().size() * pause_per_hidden_entry);
+  const Time longest =
+      std::max(deferred_ ? longest_deferral : longest_pause, state_.hidden().size() * pause_per_hidden_entry);
   pause_ = dropped_ ? first_pause : std::min(pause_ * 2, longest);
   next_ = now + std::max(pause_, (now - began_) * rest_per_work);
 }
 
-// Since the last call. An heir that is gone or deleted may have been the last to see something.
+// Since the last call. An heir that is gone or deleted may have been the last to see something. A deleted
+// ancestor may move rows past this entry, which leaves its blocks in those rows unused.
 bool Reclaim::family_changed() {
   if (std::exchange(family_at_, state_.applied) == state_.applied) return false;
   std::uint64_t hash = entry()->parent;
+  for (const auto* above = state_.find(entry()->parent); above && above->hidden; above = state_.find(above->parent))
+    hash = Random(hash ^ above->created_index).next();
   for (const Vid heir : state_.heirs(vid_)) {
     const cluster::Vdi& vdi = *state_.find(heir);
     hash = Random(hash ^ vdi.created_index).next() + vdi.inherited + (vdi.hidden ? 1 : 0) + (vdi.sealed ? 2 : 0);
@@ -114,7 +121,12 @@ bool Reclaim::family_changed() {
 
 void Reclaim::tick(Time now, Effects& out) {
   if (!entry() || SD_BUG(keep_hidden)) return;
-  if (pass_) return pass_->tick(out.requests);
+  if (pass_) {
+    const std::size_t sent = out.requests.size();
+    pass_->tick(out.requests);
+    if (out.requests.size() > sent) began_ += now - std::exchange(replied_at_, now);
+    return;
+  }
   if (stage_ == Stage::resting && family_changed()) {
     next_ = std::min(next_, now + first_pause);
     pause_ = first_pause;
@@ -142,6 +154,7 @@ void Reclaim::tick(Time now, Effects& out) {
 void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Payload& payload, Effects& out) {
   if (pass_) {
     if (!entry()) return;
+    replied_at_ = now;
     pass_->on_reply(number, status, payload, out.requests);
     end_block_pass(now);
     return;

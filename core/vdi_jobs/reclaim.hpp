@@ -34,8 +34,9 @@ class Reclaim {
     bool release = false;  // the log is to be told
   };
 
-  // Of a hidden entry that this node owns. For `pool` see BlockPass::Memory.
-  Reclaim(Time now, const cluster::Vdi& hidden, const cluster::State& state, BufferPool* pool = nullptr);
+  // Of a hidden entry that this node owns. For `pool` and `placement` see BlockPass::Memory.
+  Reclaim(Time now, const cluster::Vdi& hidden, const cluster::State& state, BufferPool* pool = nullptr,
+          const cluster::Placement* placement = nullptr);
 
   void tick(Time now, Effects& out);
   void on_answer(Time now, std::uint64_t number, Status status, const Payload& payload, Effects& out);
@@ -69,7 +70,8 @@ class Reclaim {
   Stage stage_ = Stage::resting;
   Time next_;                                 // resting, releasing: when to go on
   Time pause_;                                // after this pass, if it finds nothing
-  Time began_ = 0;                            // this pass
+  Time began_ = 0;                            // this pass, plus the time that it has idled between steps
+  Time replied_at_ = 0;                       // to the BlockPass, last
   std::uint64_t family_ = 0, family_at_ = 0;  // a hash of the parent and the heirs, and the log index that it is of
   std::optional<BlockPass> pass_;
   BlockPass::Memory memory_;
@@ -81,9 +83,10 @@ class Reclaim {
   std::vector<std::pair<Vid, std::uint32_t>> to_fill_;  // heirs, and objects of theirs
   // Of the objects being looked at: how many heirs see each. An ancestor that has part of it counts as one.
   std::map<std::uint32_t, std::uint32_t> viewers_;
-  bool shared_ = false;   // in this pass, one or more are
-  bool dropped_ = false;  // likewise
-  bool failed_ = false;   // of these objects: somebody gave no answer
+  bool shared_ = false;    // in this pass, one or more are
+  bool dropped_ = false;   // likewise
+  bool deferred_ = false;  // see BlockPass::deferred
+  bool failed_ = false;    // of these objects: somebody gave no answer
 };
 
 }  // namespace sd

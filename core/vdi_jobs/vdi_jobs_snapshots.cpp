@@ -110,7 +110,7 @@ void VdiJobs::reclaim(Time now, Vid hidden, GatewayEffects& out) {
   if (const auto at = volumes_.find(hidden); at != volumes_.end() && at->second->copying()) return;
   if (const auto at = reclaims_.find(hidden); at != reclaims_.end() && !at->second.is_of(*vdi)) reclaims_.erase(at);
   Reclaim::Effects next;
-  Reclaim& job = reclaims_.try_emplace(hidden, now, *vdi, state_, &pool_).first->second;
+  Reclaim& job = reclaims_.try_emplace(hidden, now, *vdi, state_, &pool_, &placement_).first->second;
   if (host_.all_have_passed(now, {hidden, vdi->frozen}, out)) job.tick(now, next);
   if (job.rests())
     reclaiming_.erase(hidden);

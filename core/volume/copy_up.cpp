@@ -113,6 +113,11 @@ void CopyUps::set_for_trim(std::uint32_t index, const Blocks& covered) {
   copy.trimmed |= covered;
 }
 
+bool CopyUps::may_use_reserve(std::uint32_t index) const {
+  const auto at = copies_.find(index);
+  return at != copies_.end() && (at->second.for_trim || at->second.uses_reserve);
+}
+
 void CopyUps::start_some() {
   while (look_) {
     const auto idle = [](const auto& entry) {
@@ -301,7 +306,8 @@ void CopyUps::store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice
   op.offset = offset;
   op.length = static_cast<std::uint32_t>(data.size());
   op.payload.push_back(std::move(data));
-  op.trims = copy.for_trim;
+  op.trims = may_use_reserve(index);
+  op.uses_reserve = copy.uses_reserve;
   copy.stored = true;
   ++copy.parts;
   objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), context_.ops.insert(std::move(op)));
@@ -371,7 +377,7 @@ void CopyUps::failed(std::uint32_t index, Copy& copy, Status status) {
   copy.wanted = copy.zeros = 0;
   copy.singles.reset();
   copy.trimmed.reset();
-  copy.wanted_by_some = false;
+  copy.wanted_by_some = copy.uses_reserve = false;
   copy.stage = Stage::spoilt;
   look_ = true;
   if (!copy.fresh) copies_.erase(index);

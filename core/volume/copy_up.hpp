@@ -67,7 +67,9 @@ class CopyUps {
   // A trim waits for the copy: it takes no more than it must, and may use the drives' reserve. It can do without
   // the blocks that the trim covers.
   void set_for_trim(std::uint32_t index, const Blocks& covered);
-  bool is_for_trim(std::uint32_t index) const { return has(index) && copies_.at(index).for_trim; }
+  // After add(): the copy may use the drives' reserve, see Op::uses_reserve.
+  void allow_reserve(std::uint32_t index) { copies_.at(index).uses_reserve = true; }
+  bool may_use_reserve(std::uint32_t index) const;
   void start_some();
   // False: no copy is being made of this object.
   bool on_cleared(std::uint32_t index);
@@ -124,6 +126,7 @@ class CopyUps {
     bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
     bool lost = false;            // renews, but the entry is a lost one
     bool for_trim = false;
+    bool uses_reserve = false;
     Vid from = 0;                                // who has what is missing
     Known made;                                  // what the object will be
     Pieces wanted = 0;                           // to be copied

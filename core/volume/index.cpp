@@ -181,8 +181,15 @@ void Index::cleared(std::uint32_t index) {
   if (!copies_.on_cleared(index)) set_entry(index);
 }
 
+// A guest's operation that has only waited behind a background copy may need no space itself.
 void Index::fail(std::uint32_t index, Status status) {
-  for (const std::uint64_t id : map_.on_written(index, {})) context_.finish(id, status);
+  const auto adopts = [&](std::uint64_t id) {
+    const Op* op = context_.ops.find(id);
+    return op && op->kind == Op::Kind::adopt;
+  };
+  const auto waiting = map_.on_written(index, {});
+  const bool retries = status == Status::no_space && std::ranges::any_of(waiting, adopts);
+  for (const std::uint64_t id : waiting) retries && !adopts(id) ? waiters_.admit(id) : context_.finish(id, status);
 }
 
 void Index::set_entry(std::uint32_t index) {
@@ -207,7 +214,7 @@ void Index::write_to_index(std::uint32_t index, const ObjectMap::Object& object,
   op.cause.entry = index;
   op.offset = place.offset;
   op.length = limits::index_entry_size;
-  op.trims = object == ObjectMap::tombstone_of(context_.vid) || copies_.is_for_trim(index);
+  op.trims = object == ObjectMap::tombstone_of(context_.vid) || copies_.may_use_reserve(index);
   op.payload.push_back(context_.pool.copy_of(bytes));
   replication::Object& index_object = objects_.get(Oid::index_object(context_.vid, place.index_object));
   objects_.enqueue(index_object, context_.ops.insert(std::move(op)));

@@ -125,7 +125,8 @@ void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
 }
 
 // The operation is admitted again after each copy. A whole object is copied until nothing is missing. A selection is
-// copied once: its sender checks the result.
+// copied once: its sender checks the result. A selection with `next` comes from an ancestor that frees more space for
+// it in the same pool.
 void LayerRequests::adopt(std::uint64_t id, std::uint32_t index) {
   const Op& op = *context_.ops.find(id);
   const bool whole = op.length != 0;
@@ -141,6 +142,12 @@ void LayerRequests::adopt(std::uint64_t id, std::uint32_t index) {
     context_.finish(id, Status::busy);
     return;
   }
+  const bool is_move = !whole && requests_.find(op.cause.io)->kind ==
+                                     IoRequest::Kind::adopt;  // of a deleted ancestor, which then frees the blocks
+  if (is_move && context_.shortfall.contains(Oid::data(context_.vid, index))) {
+    context_.finish(id, Status::no_space);
+    return;
+  }
   index_.write_entry(index, id);
   Op* waiting = context_.ops.find(id);
   if (!waiting || waiting->payload.empty()) return;
@@ -148,21 +155,20 @@ void LayerRequests::adopt(std::uint64_t id, std::uint32_t index) {
   if (!index_.copies().add(index, wanted.present, index_.takes_blocks() ? wanted.held : Blocks{})) return;
   if (const auto substitute = Substitute::decode(waiting->payload.back()))
     index_.copies().offer(index, waiting->offset, *substitute);
+  if (wanted.next != 0 && context_.code && context_.state.level >= replication::reserve_moves_level)
+    index_.copies().allow_reserve(index);
   waiting->payload.clear();
 }
 
-// Strips free only whole stripes.
+// In a partial stripe this is a trim: it updates the parity, and frees that too with the last block of its row.
 void LayerRequests::punch(std::uint64_t id, std::uint32_t index) {
   Op& op = *context_.ops.find(id);
-  const std::uint32_t unit = context_.code ? ec::Geometry(context_.data_redundancy).stripe() : limits::block_size;
-  const std::uint32_t begin = (op.offset + unit - 1) / unit * unit, end = (op.offset + op.length) / unit * unit;
-  if (!index_.has_own(index) || end <= begin) {
+  if (!index_.has_own(index)) {
     context_.finish(id, index_.is_lost(index) ? Status::io_error : Status::ok);
     return;
   }
   op.kind = Op::Kind::zero;
-  op.offset = begin;
-  op.length = end - begin;
+  op.trims = context_.code.has_value();
   objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), id);
 }
 
