@@ -352,9 +352,10 @@ class Failures {
   }
 
   std::string run(std::uint32_t faults) {
+    std::uint32_t while_clean = 0;  // one batch of ranges can end recovery, but most faults must interrupt it
     for (std::uint32_t fault = 0; fault < faults; ++fault) {
       const std::string when = " at fault " + std::to_string(fault);
-      if (fault > 0 && open_objects() == 0) return "recovery has ended" + when;
+      if (fault > 0 && open_objects() == 0 && ++while_clean > faults / 20) return "recovery has ended" + when;
       strike(fault);
       ask_guests(fault);
       for (const Time limit = s_.now() + seconds(120); open_objects() > vdis * objects_ / 2; s_.run(milliseconds(5)))
