@@ -57,7 +57,7 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
     options.extent_bytes = extents.extent_bytes;
   }
   if (!path.empty()) options.notice_prefix = "drive " + path + ": ";
-  if (const ShardIndex shard = shard_for(options); shard == 0) {
+  if (const ShardIndex shard = shard_for(); shard == 0) {
     auto store = std::make_unique<Store>(options, pool_, random_.next());
     disk.local = store.get();
     disk.owned = std::move(store);
@@ -87,7 +87,7 @@ void Disks::accept_losses(Time now, StoreEffects& out) {
 }
 
 // Shard 0 has other work, so it is the last to get a store.
-ShardIndex Disks::shard_for(const StoreOptions&) const {
+ShardIndex Disks::shard_for() const {
   const bool apart = store_loops_ > 0 && shards_ == 1;
   std::vector<std::size_t> stores(shards_ + store_loops_);
   for (const Disk& disk : disks_.all)

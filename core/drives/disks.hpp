@@ -146,7 +146,7 @@ class Disks final : public StoreCalls {
     Status status = Status::ok;
   };
 
-  ShardIndex shard_for(const StoreOptions& options) const;
+  ShardIndex shard_for() const;
   void notice_changes();
   void take_into_use(Disk& disk);
   void lay_out();

@@ -6,9 +6,8 @@
 //   stopped on an error                    advances
 //   ended in any other way                 stays, unless the machine has rebooted or an attachment has changed
 //
-// The file `.boot` of the data directory has the number and what this decision needs. If the file is missing or damaged,
-// or cannot be written, the number is random. Its first 8 bytes are those of older releases: random, or zero after an
-// error.
+// The file `.boot` of the data directory has the number and what this decision needs. If the file is missing, damaged
+// or cannot be written, the number is random. Its first 8 bytes are for older releases: random, or zero after an error.
 #pragma once
 #include <cstdint>
 #include <map>

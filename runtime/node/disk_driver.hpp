@@ -10,7 +10,8 @@
 // not aligned to 4096 bytes always use the cache.
 //
 // Linux reports a write-back error to one sync only, so the syncs of a file run one at a time. A failed sync is never
-// retried. An operation that lacks descriptors, memory or a kernel worker has not failed, and is retried. Where the file system cannot punch holes, zeros are written.
+// retried. An operation that lacks descriptors, memory or a kernel worker has not failed, and is retried.
+// Where the file system cannot punch holes, zeros are written.
 //
 // With `image`, the store's files are regions of it. Offsets and lengths are multiples of 4096 then, and slices of any
 // alignment bypass the page cache. A punch is a discard on a device, and does nothing in a file.

@@ -2,11 +2,6 @@
 
 #include <gtest/gtest.h>
 #include <linux/magic.h>
-#include <stdlib.h>
-
-#include <filesystem>
-
-#include "runtime/node/data_directory.hpp"
 
 namespace sd::runtime {
 namespace file_system_test {

@@ -38,9 +38,11 @@ def guests(node):
     """Deep queues, which fill the device's own. Their end must be without an error."""
     for name in GUESTS:
         node.dog("vdi", "create", name, "24M")
-    fio = ["fio", "--thread", "--ioengine=nbd", "--rw=randrw", "--bs=4k", "--iodepth=128", "--rate_iops=100",
-           "--time_based", "--runtime=300",
-           *(word for name in GUESTS for word in (f"--name={name}", f"--uri={node.nbd_uri(name)}"))]
+    jobs = [word for name in GUESTS for word in (f"--name={name}", f"--uri={node.nbd_uri(name)}")]
+    fio = ["fio", "--thread", "--ioengine=nbd"]
+    loop_devices.run(*fio, "--rw=write", "--bs=1M", "--end_fsync=1", *jobs)
+    fio += ["--rw=randrw", "--bs=4k", "--iodepth=128", "--rate_iops=250,50", "--rwmixread=84", "--time_based",
+            "--runtime=300", *jobs]
     with subprocess.Popen(fio, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
         try:
             yield
@@ -92,6 +94,8 @@ def test_the_node_drops_the_drive_and_can_still_stop(cluster, kind, store, engin
             with guests(node):
                 wait_until("objects on the drive", lambda: drives_of(node)[str(drive)]["objects"] > 3)
                 hang.enter_context(frozen(under))
+                if kind != "raw":  # a journal commit that hangs blocks even the submission of writes
+                    subprocess.Popen(["sync", "--file-system", drive])
                 wait_until("the drive to be dropped", lambda: state_of(node, drive) == "gone")
                 write_and_read(node, "later")
             assert state_of(node, good) == "used"

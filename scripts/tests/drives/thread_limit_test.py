@@ -23,7 +23,6 @@ def test_the_node_names_the_limit_and_goes_on_when_it_is_raised(cluster, engine)
     for path in (top, drive):
         os.chown(path, user, user)
     node = Node(top / "node", cluster.ports[0], cluster.ports[-1], [*LIGHT, "--loops", "2", "--io-engine", engine], top)
-    cluster.nodes.append(node)
 
     def set_limit(threads):
         subprocess.run([*as_user, "prlimit", f"--pid={node.process.pid}", f"--nproc={threads}:"], check=True)
@@ -33,6 +32,7 @@ def test_the_node_names_the_limit_and_goes_on_when_it_is_raised(cluster, engine)
     refused = subprocess.run(start, capture_output=True, text=True, timeout=60, check=False)
     assert refused.returncode == 2 and "cannot start a thread" in refused.stderr
 
+    cluster.nodes.append(node)
     node.start(as_user)
     wait_until("the node to join", cluster.all_up)
     set_limit(1)
