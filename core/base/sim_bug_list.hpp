@@ -139,6 +139,9 @@
   X(release_shared, "a deleted snapshot gives back what its children still share")                                    \
   X(punch_seen, "a deleted snapshot trims blocks that one of its children still reads")                               \
   X(punch_unflushed, "a deleted snapshot trims blocks before the writes that replace them are durable")               \
+  X(keep_split_rows, "a deleted snapshot keeps the parity of rows that its only reader has partly overwritten")       \
+  X(move_without_reserve, "blocks of a deleted snapshot are moved to a drive that has no reserve left")               \
+  X(move_to_fewer_replicas, "blocks of a deleted snapshot are moved to an object with fewer available replicas")      \
   X(fill_every_child, "the blocks of a deleted snapshot are copied although several children share them")             \
   X(read_moved_blocks, "a read goes to a deleted snapshot whose blocks have moved to a nearer one")                   \
   X(shortcut_skips_blocks, "a read of a long chain skips a snapshot that holds the block")                            \

@@ -236,7 +236,9 @@ struct ObjectRequest {
     // durably mark the copy incomplete, because writes after `version` will not reach it; `previous` is what the
     // replica reported; answer: behind if it has a complete copy by now
     exclude,
-    space,  // answer: ok if a pull of a whole object would be accepted now (oid unused)
+    // answer: ok if a pull of a whole object would be accepted now (oid unused). With `trims`, from
+    // reserve_moves_level on: ok if half of the reserve is free
+    space,
     // from an owner to a gateway: is a write or trim with a number up to that of `origin` still unanswered? Reply: busy
     // if so, else ok
     in_flight,

@@ -1,6 +1,7 @@
 #include "core/replication/room.hpp"
 
 #include "core/base/limits.hpp"
+#include "core/base/sim_bug.hpp"
 #include "core/replication/object.hpp"
 
 namespace sd::replication {
@@ -20,7 +21,7 @@ bool all_set(const std::string& blocks, std::uint32_t offset, std::uint32_t leng
 Room::Verdict Room::judge(Context& context, Object& object, const Op& op) {
   if (question_ != 0) return Verdict::wait;
   if (op.kind == Op::Kind::zero) blocks_.clear();
-  if (op.uses_reserve) return judge_move(context, object, op);
+  if (op.uses_reserve && !SD_BUG(move_without_reserve)) return judge_move(context, object, op);
   if (op.kind != Op::Kind::write || op.trims || context.full.empty()) return Verdict::go;
   for (const NodeId member : object.acting) {
     if (!contains(context.full, member) || holds(object, member, op)) continue;

@@ -158,7 +158,7 @@ void BlockPass::end_round() {
   if (round_ == Round::measure || round_ == Round::merge || kept_ == 0 || !memory_.pool) return;
   path_ = only_path();
   if (path_.empty()) return;
-  if (round_ == Round::trim && has_split_rows_) return begin_round(Round::rows);
+  if (round_ == Round::trim && has_split_rows_ && !SD_BUG(keep_split_rows)) return begin_round(Round::rows);
   if (!failed_) begin_round(Round::measure);
 }
 
@@ -409,7 +409,7 @@ bool BlockPass::offer() {
     if (blocks + wanted.held.count() > blocks_moved_at_once) break;
     object.offered = true;
     if (round_ == Round::rows && wanted.held.none()) continue;
-    if (!keeps_redundancy(first_ + i)) {
+    if (!keeps_redundancy(first_ + i) && !SD_BUG(move_to_fewer_replicas)) {
       deferred_ = true;
       continue;
     }

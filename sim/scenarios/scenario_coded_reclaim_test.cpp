@@ -314,5 +314,13 @@ TEST(DeletedCodedSnapshot, OffersItsZerosOnlyOnce) {
   EXPECT_EQ(s.settle(), "");
 }
 
+#ifdef SD_SIM_BUGS
+TEST(DeletedCodedSnapshot, PlantedBugsAreCaught) {
+  EXPECT_NE(with_bug(SimBug::keep_split_rows, [] { return delete_after_overwrites(2, 1, 1); }), "");
+  EXPECT_NE(with_bug(SimBug::move_without_reserve, delete_without_reserve), "");
+  EXPECT_NE(with_bug(SimBug::move_to_fewer_replicas, [] { return delete_while_the_vdi_lacks_a_strip(); }), "");
+}
+#endif
+
 }  // namespace scenario_coded_reclaim_test
 }  // namespace sd::sim
