@@ -190,14 +190,9 @@ Slice Identity::encoded(BufferPool& pool) const {
 void Identity::write(BufferPool& pool, std::vector<DiskOp>& disk) {
   Slice block = encoded(pool);
   DiskOp op = operation(DiskOp::Kind::write, written);
-  // The first incarnation writes both slots, so that later ones find their room taken even on a disk that is full by
-  // then.
-  if (earlier_.empty())
-    op.slices.push_back(block);
-  else
-    op.offset = (slot_ ^= 1) * limits::block_size;
+  op.offset = (slot_ ^= 1) * limits::block_size;
   op.slices.push_back(std::move(block));
-  op.length = op.slices.size() * limits::block_size;
+  op.length = limits::block_size;
   disk.push_back(std::move(op));
   progress_ = Progress::writing;
 }
@@ -217,14 +212,15 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
   auto best = newest(done.data.bytes());
   if (done.status == Status::ok && !best && !done.data.empty()) {
     // Even a write that was torn leaves the other slot; and an identity made up anew would make this node's data a
-    // stranger's.
+    // stranger's. Only a first start that was interrupted leaves a file of one slot.
     const bool blank = std::ranges::all_of(done.data.bytes(), [](std::byte b) { return b == std::byte{0}; });
-    if (!blank || failed_reads_ >= reads_of_both)
+    if ((!blank && done.data.size() > limits::block_size) || failed_reads_ >= reads_of_both)
       return fail(
           "the identity file (`node` in the data directory) is damaged; restore it from a backup made since the node "
           "last started" +
           rejoin_advice());
   }
+  const bool is_first_start = !best;
   if (!best && heritage_) {
     if (!heritage_->refusal.empty()) return fail(heritage_->refusal);
     best = inherit(*heritage_);
@@ -236,6 +232,7 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
                 id_text(id_) + ". To keep the directory, run `dog security issue node NAME --ca DIR` with --id " +
                 id_text(id_) + ". After --new-id, start with an empty data directory instead");
   while (id_ == 0) id_ = random.next();
+  writes_left_ = 1;  // both slots, one after the other
   if (best) {
     level_ = best->level;
     log_ = best->log;
@@ -244,13 +241,13 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     disks_ = std::move(best->disks);
     former_drives_ = std::move(best->former_drives);
     slot_ = failed_reads_ < reads_of_both ? best->slot : failed_reads_ - reads_of_both;
-    writes_left_ = 1;
     if (best->starts_since_loss != 0)
       starts_since_loss_ = static_cast<std::uint8_t>(std::min(best->starts_since_loss + 1, UINT8_MAX));
     earlier_ = std::move(best->earlier);
     if (earlier_.size() == max_kept_incarnations) earlier_.pop_back();
     earlier_.insert(earlier_.begin(), best->incarnation);
   }
+  if (is_first_start) slot_ = 1;
   incarnation_ = incarnation_of(best ? starts_of(best->incarnation) + 1 : 1, SD_BUG(repeat_incarnation) ? 0 : drawn_);
   write(pool, disk);
 }

@@ -118,10 +118,12 @@ TEST(Identity, RemembersThatThereWasALog) {
 }
 
 TEST(Identity, TheFirstStartMayBeTornAnywhere) {
-  for (std::size_t stop = 0; stop < 5; ++stop) {
+  for (std::size_t stop = 0; stop < 7; ++stop) {
     File file;
     file.start(stop);
-    EXPECT_NE(file.start().progress(), Identity::Progress::reading) << stop;
+    if (stop == 2)  // the first write
+      for (std::size_t at = 0; at < file.bytes().size(); at += block) file.bytes()[at + 20] ^= std::byte{1};
+    EXPECT_EQ(file.start().progress(), Identity::Progress::ready) << stop;
   }
 }
 
