@@ -34,8 +34,9 @@ void Checkpoint::start_job(std::size_t index) {
 
 Status Checkpoint::on_job(std::uint32_t index, const DiskDone& done) {
   --in_flight_;
-  // An object's file that is gone has only damaged blocks, which are repaired. No restart would bring it back.
-  const bool file_gone = done.status == Status::not_found && step_ == Step::sync_data && index < objects_.size();
+  // An object whose data or metadata file is gone is damaged, and is repaired. No restart would bring the file back.
+  const bool syncs_objects = step_ == Step::sync_data || step_ == Step::sync_metadata;
+  const bool file_gone = done.status == Status::not_found && syncs_objects && index < objects_.size();
   if (done.status == Status::ok || file_gone) return Status::ok;
   if (done.status == Status::no_space && step_ == Step::write_metadata)
     retry_.push_back(index);
