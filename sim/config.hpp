@@ -74,6 +74,7 @@ enum class FaultClass : std::uint8_t {
   relabel,      // a node restarts with another name, class or location
   journal_rot,  // see faults_journal.cpp
   block_rot,    // see faults_blocks.cpp
+  power_storage,  // see faults_storage.cpp
   count
 };
 inline constexpr std::string_view fault_names[] = {
@@ -83,7 +84,7 @@ inline constexpr std::string_view fault_names[] = {
     "lose_majority", "zone_loss",    "clock_jump", "wipe",        "sync_error",  "lying_sync",    "lost_write",
     "slow_reader",   "old_image",    "narrow",     "hang",        "leader_pair", "dark_takeover", "disk_loss",
     "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay",         "slow_node",
-    "tight",         "plug",         "rack_loss",  "relabel",     "journal_rot", "block_rot"};
+    "tight",         "plug",         "rack_loss",  "relabel",     "journal_rot", "block_rot",     "power_storage"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }
@@ -166,6 +167,8 @@ struct Config {
   std::uint32_t min_copies = 0;  // the cluster's floor on redundancy
   bool moves = false;            // VDIs follow their guests within a second, and an operator pins them (vdi_mover.hpp)
   bool vhost = false;            // guests use vhost-user instead of NBD
+  bool resumes = false;          // NBD guests tell a new connection of their earlier writes, as mapped devices do
+  bool patient = false;          // NBD guests never time out
   bool guests_wait_for_space = false;  // as mapped devices do; scenarios set it
   bool trims = false;                  // guests often empty whole objects, and owners remove those almost at once
   bool keys = false;                   // nodes prove to each other who they are

@@ -73,6 +73,7 @@ enum class Site : std::uint8_t {
   cancels,
   shards,
   registers,
+  unflushed,
   count
 };
 

@@ -91,6 +91,9 @@ void small_limits(FeatureDraw& d) {
   bounds.pending_updates = std::max(bounds.pending_updates, 4u);
   // With a few KB each request would wait for a tick of its own. The word `forwarded_kb=` still sets it.
   bounds.forwarded_kb = NodeLimits{}.forwarded_kb;
+  bounds.kept_kb = bounds.kept_kb < 64 ? 16 * bounds.kept_kb : bounds.kept_kb;
+  bounds.kept_ms = bounds.kept_ms < 64 ? 32 * bounds.kept_ms : bounds.kept_ms;
+  bounds.shared_ms = bounds.shared_ms < 64 ? 128 * bounds.shared_ms : bounds.shared_ms;
 }
 
 // Pending writes to strips take space in the journal.
@@ -162,6 +165,28 @@ void broken_plan(FeatureDraw& d) {
   config.fault_gap = config.chaos / 4;
   config.fault_length = milliseconds(500);
   config.final_power_loss = false;
+}
+
+// Guests that outlast the outage, on a node that holds no copy.
+void storage_power_plan(FeatureDraw& d) {
+  const auto draw = [&](std::uint32_t bound) { return d.below(Site::unflushed, bound); };
+  Config& config = d.config;
+  config.nodes = config.zones = 3 + draw(3);
+  config.gateways = 1;
+  config.witnesses = 0;
+  config.copies = 1 + draw(std::min(3u, config.nodes - 1));
+  config.guests_per_vdi = 1 + draw(2);
+  config.faults = bit(FaultClass::power_storage);
+  if (draw(4) == 0) config.faults |= bit(FaultClass::reconnect);
+  if (draw(4) == 0) config.faults |= bit(FaultClass::partition);
+  config.chaos = seconds(8) + d.decisions.choose(Site::unflushed, seconds(8));
+  config.fault_gap = milliseconds(200);
+  config.fault_length = milliseconds(200) << draw(3);
+  config.limits.shared_ms = 200;
+  config.workload.think_max = config.chaos * 2 / config.workload.ops;
+  config.workload.op_timeout = seconds(15);
+  config.workload.weights[static_cast<std::size_t>(OpClass::flush)] = draw(3);
+  config.workload.weights[static_cast<std::size_t>(OpClass::fua)] = 8 * draw(3);
 }
 
 void old_image_plan(FeatureDraw& d) {

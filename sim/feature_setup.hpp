@@ -41,6 +41,7 @@ void lone_witness(FeatureDraw& d);
 void lone_rot(FeatureDraw& d);
 void relay(FeatureDraw& d);
 void broken_plan(FeatureDraw& d);
+void storage_power_plan(FeatureDraw& d);
 void old_image_plan(FeatureDraw& d);
 
 }  // namespace setup

@@ -61,7 +61,7 @@ bool cuts_paths(const Config& c) {
 
 bool loses_nodes(const Config& c) {
   return has_any(c, bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) |
-                        bit(FaultClass::power_all) | bit(FaultClass::zone_loss));
+                        bit(FaultClass::power_all) | bit(FaultClass::power_storage) | bit(FaultClass::zone_loss));
 }
 
 bool restarts_nodes(const Config& c) { return Upgrade::may_restart(c) || loses_nodes(c); }
@@ -83,7 +83,7 @@ constexpr std::pair<std::string_view, std::string_view> groups[] = {
     {"NEW_IDENTITY", "wipe old_image lose_majority"},
     // A damaged block is a lost copy that nobody knows of, so nothing else may cost a member its place.
     {"MAY_EVICT", "partition one_way bridge slow_net pause slow_disk stall flip"},
-    {"NODE_LOSS", "kill power stop power_all"},
+    {"NODE_LOSS", "kill power stop power_all power_storage"},
 };
 
 // Rows are drawn in this order.
@@ -92,6 +92,9 @@ std::vector<Feature> make_rows() { return {
   {.name = "kill", .odds = basic, .needs = [](const Config& c) { return c.copies >= 2 || storing(c) == 1; }},
   {.name = "power", .odds = basic, .needs = has_copies},
   {.name = "power_all", .odds = basic},
+  {.name = "power_storage",
+   .odds = [](FeatureDraw& d, bool ok) { return d.decisions.chance(Site::unflushed, d.density, 10) && ok; },
+   .needs = has_peers},
   {.name = "stop", .odds = basic, .needs = has_copies},
   {.name = "partition", .odds = basic, .suits = has_peers},
   {.name = "one_way", .odds = basic, .suits = has_peers},
@@ -153,9 +156,10 @@ std::vector<Feature> make_rows() { return {
    .excludes = "wipe lose_majority", .avoids = "OWN_PLAN BAD_DRIVE"},
   {.name = "lost_write", .odds = if_rare(share(Site::rare, 2, 3, 6)), .needs = survives_a_loss,
    .excludes = "wipe lose_majority",
-   .replaces = "MAY_EVICT power stop power_all zone_loss drift clock_jump drain replace",
+   .replaces = "MAY_EVICT power stop power_all power_storage zone_loss drift clock_jump drain replace",
    .replaces_with_2_copies = "kill", .avoids = "OWN_PLAN BAD_DRIVE", .setup = setup::lost_write},
 
+  {.odds = one_in(Site::unflushed, 8), .needs = has_faults, .avoids = "OWN_PLAN", .setup = setup::storage_power_plan},
   {.odds = share(Site::image, 0, 1, 16), .needs = has_faults, .avoids = "OWN_PLAN", .setup = setup::old_image_plan},
   {.name = "old_image", .odds = share(Site::image, 1, 3, 16), .needs = survives_more,
    .excludes = "BAD_DRIVE BAD_WRITES wipe lose_majority", .avoids = "OWN_PLAN drain replace"},
@@ -275,6 +279,8 @@ std::vector<Feature> make_rows() { return {
    .off_value = 1, .setup = [](FeatureDraw& d) { d.config.shards = 2 + d.below(Site::shards, 3); }},
   {.name = "registers", .odds = one_in(Site::registers, 2),
    .needs = [](const Config& c) { return c.holders; }, .flag = &Config::registers},
+  {.name = "resumes", .odds = one_in(Site::unflushed, 2), .flag = &Config::resumes},
+  {.name = "patient", .odds = one_in(Site::unflushed, 4), .excludes = "evil persists", .flag = &Config::patient},
   // Faults outlast every timeout of the product, and the default grace time of ten minutes.
   {.odds = one_in(Site::long_run, 100), .needs = has_faults, .avoids = "OWN_PLAN snapshots operates pools checks",
    .setup = [](FeatureDraw& d) { d.config.chaos = seconds(1500);

@@ -229,9 +229,16 @@ void World::fail(Violation::Class kind, const std::string& what) {
 }
 
 void World::all_lost_power() {
+  circumstances.too_few_until = now + seconds(1);
   for (auto& model : models) model->power_lost();
   for (auto& [model, blocks] : allocated) blocks.on_power_lost();
   if (watcher) watcher->on_all_lost_power();
+}
+
+void World::members_lost_power() {
+  circumstances.too_few_until = now + seconds(1);
+  for (auto& model : models) model->members_lost_power();
+  for (auto& [model, blocks] : allocated) blocks.on_power_lost();
 }
 
 void World::member_died() {
@@ -379,6 +386,8 @@ void World::on_phase() {
   // Without a majority, or with the index gone, silence and errors are all that is left.
   if (now >= phase_limit_ && phase_ == Phase::read_back && config.break_plan) return enter(Phase::over, 0);
   if (now >= phase_limit_ && phase_ == Phase::drain && loses_only_copies(config)) return enter(Phase::over, 0);
+  // Guests wait for data that nobody has declared lost, and the operator must be told so.
+  if (work_excused && phase_ == Phase::drain && !all_idle && reports_waiting(*this)) return enter(Phase::over, 0);
   const bool drained = phase_ == Phase::drain && work_excused && all_idle;
   if (now >= phase_limit_ && !drained && !late[static_cast<std::size_t>(phase_)].empty()) {
     std::string what(late[static_cast<std::size_t>(phase_)]);

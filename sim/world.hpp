@@ -100,7 +100,9 @@ class World {
   // The trace hash so far of the world that this process made last, for a handler of SIGABRT. 0 if none exists.
   static std::uint64_t latest_hash();
   // Counts the excuse for an error of this guest, or fails the run.
-  void judge(const std::string& guest, const GuestError& error);
+  std::optional<Excuse> judge(const std::string& guest, const GuestError& error);
+  // Whether a guest may give up on a request or handshake of that age. If so, that is counted.
+  bool excuses_timeout(Time began, bool gateway_lost_power);
   // A guest has given up on a request, which may have reached some replicas only.
   void note_unanswered(OpClass kind, std::uint64_t first, std::uint64_t count, Time began);
   Circumstances circumstances;
@@ -124,7 +126,8 @@ class World {
   }
   void wake_client(MachineId machine, Time at) { events.push({at, machine, 0, 0, EventKind::client_timer, 0}); }
   void all_lost_power();  // tells the models
-  void member_died();     // likewise, if what it alone remembered may have been the last of it
+  void members_lost_power();
+  void member_died();  // likewise, if what it alone remembered may have been the last of it
   // Every node runs, knows the same configuration, serves, and no object lacks a copy.
   bool clean() const;
   const cluster::State& newest_state() const;  // among the running nodes; empty if none has one

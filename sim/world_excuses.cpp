@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "core/cluster/placement.hpp"
+#include "sim/faults/faults.hpp"
 #include "sim/machines/node_machine.hpp"
 #include "sim/world.hpp"
 
@@ -77,21 +78,33 @@ void World::note_unanswered(OpClass kind, std::uint64_t first, std::uint64_t cou
   circumstances.damage.note_failed_change(first, count, began, config);
 }
 
-void World::judge(const std::string& guest, const GuestError& error) {
+// A machine without power sends no reset, so even a patient guest needs TCP keepalives.
+bool World::excuses_timeout(Time began, bool gateway_lost_power) {
+  const bool by_script = config.scripted || evil || phase_ == Phase::endure;
+  if (!gateway_lost_power && (config.patient || (!by_script && !faults->was_active_since(began)))) return false;
+  ++excuses_[static_cast<std::size_t>(Excuse::timeout)];
+  return true;
+}
+
+std::optional<Excuse> World::judge(const std::string& guest, const GuestError& error) {
   watch_circumstances();
   if (const auto excuse = excuse_for(error, config, circumstances)) {
     if (*excuse == Excuse::no_good_copy && changes_data(error.kind))
       circumstances.damage.note_failed_change(error.first, error.count, error.began, config);
     ++excuses_[static_cast<std::size_t>(*excuse)];
-    return;
+    return excuse;
   }
   // virtio has a single error, so the guest has only guessed.
-  if (config.vhost && error.status == Status::no_space)
-    return judge(guest, {error.kind, Status::io_error, error.began, error.ended, false, error.first, error.count});
+  if (config.vhost && error.status == Status::no_space) {
+    GuestError other = error;
+    other.status = Status::io_error;
+    return judge(guest, other);
+  }
   fail(Violation::Class::safety, guest + " got \"" + std::string(to_string(error.status)) + "\" for a " +
                                      std::string(op_names[static_cast<std::size_t>(error.kind)]) + " after " +
                                      std::to_string((error.ended - error.began) / milliseconds(1)) +
                                      " ms, and nothing excuses that");
+  return std::nullopt;
 }
 
 }  // namespace sd::sim

@@ -192,6 +192,7 @@ void share_memory(runtime::LoopOptions& o, std::size_t bytes) {
   o.node.apply_bytes = std::min<std::uint64_t>(o.node.apply_bytes, o.node.max_dirty_bytes / 3);
   o.node.nbd_memory = bytes / 8 * 3;
   o.node.limits.forwarded_kb = bytes / 4 >> 10;
+  o.node.limits.kept_kb = bytes / 8 >> 10;
   o.node.client_memory = std::min<std::size_t>(o.node.client_memory, bytes / 4);
   // Each connection may hold a little besides, such as a part of a request's head.
   constexpr std::size_t of_a_stream = 128u << 10;

@@ -129,6 +129,11 @@ void define(options::CommandLine& app, ServiceOptions& s) {
   app.option("--vhost-socket-group", s.vhost_socket_group,
              "Group that may use those sockets, by name or number; the user that runs sheep must be a member")
       .may_be_empty(options::Empty::anywhere);
+  app.option("--vhost-timeout", s.vhost_timeout_s,
+             "Fail a vhost-user request that cannot be served for this many seconds; 0: wait indefinitely")
+      .show_default()
+      .range(0, 86400)
+      .unit(options::Unit::seconds);
   define_http(app, s);
   app.flag("--nfs", s.nfs, "Serve file systems (`dog fs`) over NFSv3");
   define_bind(app, "--nfs", s.nfs_bind, "NFS and MOUNT");

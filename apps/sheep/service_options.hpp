@@ -18,7 +18,7 @@ struct ServiceOptions {
   std::uint16_t http_port = 0, metrics_port = 0;  // 0: off
   std::string nbd_tls, nbd_socket, nbd_socket_mode, nbd_socket_group;
   std::string vhost_socket_dir, vhost_socket_group;
-  std::uint32_t nbd_timeout_s = 0;
+  std::uint32_t nbd_timeout_s = 0, vhost_timeout_s = 0;
   std::string http_domain, http_log, http_tls, http_certificate, http_key;
   bool http_anonymous = false;
   std::uint32_t http_lifecycle_day_s = 86400;

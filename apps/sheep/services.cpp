@@ -147,6 +147,7 @@ std::expected<void, std::string> Services::add_nbd_socket(LoopOptions& loop) con
 }
 
 std::expected<void, std::string> Services::add_vhost(LoopOptions& loop) const {
+  loop.node.vhost_timeout = seconds(options_.vhost_timeout_s);
   std::error_code error;
   const std::string& given = options_.vhost_socket_dir;
   const auto directory = std::filesystem::absolute(given.empty() ? node_.directory + "/vhost" : given, error);

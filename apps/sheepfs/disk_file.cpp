@@ -58,6 +58,7 @@ void DiskFile::update(const client::VdiEntry& entry) {
   }
   vdi_ = VdiRef(entry);
   locked_ = entry.lock != 0;
+  write_losses_ = entry.write_losses;
   coded_ = entry.policy != 0 || entry.next_policy != 0;
   updated_at = runtime::steady_now();
 }
@@ -82,6 +83,7 @@ int DiskFile::reach(std::uint64_t end, asio::yield_context yield) {
   for (int attempt = 0; attempt < max_renames; ++attempt) {
     if (const int error = refresh(yield)) return error;
     if (locked_) return EBUSY;
+    const std::uint64_t losses = write_losses_;
     auto made = std::make_shared<runtime::DiskClient>(
         disks_.io.get_executor(), disks_.pool,
         runtime::DiskClientOptions{
@@ -89,7 +91,10 @@ int DiskFile::reach(std::uint64_t end, asio::yield_context yield) {
     const auto opened = made->open(yield);
     if (!opened && opened.error().status == Status::not_found) continue;
     if (!opened) return to_errno(opened.error().status);
-    if (!reaches(end)) client_ = std::move(made);  // another fiber may have been faster
+    if (!reaches(end)) {  // another fiber may have been faster
+      unsynced_.on_new_connection(losses, client_.use_count() > 1);
+      client_ = std::move(made);
+    }
     size_ = std::max(size_, opened->size);
     return 0;
   }
@@ -100,18 +105,37 @@ void DiskFile::close_if_idle(Time now) {
   if (opens == 0 && now > touched_at + idle_limit) client_.reset();
 }
 
+void DiskFile::on_release() {
+  if (--opens == 0 && unsynced_.forget_reported_loss()) client_.reset();
+}
+
+int DiskFile::sync(asio::yield_context yield) {
+  const std::uint64_t mark = unsynced_.mark();
+  for (Status status = Status::unavailable; status != Status::ok;) {
+    if (const int error = reach(0, yield)) return error;
+    const auto client = client_;
+    status = client->flush(yield);
+    if (status != Status::ok && !client->ended()) {
+      if (status == Status::io_error) unsynced_.on_flush_failed();
+      return to_errno(status);
+    }
+  }
+  if (const int error = unsynced_.spans_connections() ? refresh(yield) : 0) return error;
+  return unsynced_.on_flushed(mark, write_losses_) ? 0 : EIO;
+}
+
 void DiskFile::wrote(std::uint64_t end) {
   if (length_ && end > *length_) length_ = end;
   modified = now_of_day();
 }
 
-// Makes the disk large enough for bytes up to `end`, and writes `data` there, if there is any.
+// Makes the disk large enough for bytes up to `end`, and writes `data` there durably, if there is any.
 int DiskFile::extend(std::uint64_t end, std::uint64_t offset, Slice data, asio::yield_context yield) {
   const std::uint64_t wanted = whole_sectors(end);
   const int error = disks_.worker.run(
       [&cluster = disks_.cluster, vdi = vdi_, wanted, offset, data, grows = wanted > size_]() -> int {
         const auto resize = [&](std::string disk) { return client::VdiResize{std::move(disk), wanted}; };
-        const auto write = [&](std::string disk) { return client::VdiWrite{std::move(disk), offset, false, {}}; };
+        const auto write = [&](std::string disk) { return client::VdiWrite{std::move(disk), offset, true, {}}; };
         if (const int refused = grows ? cluster.call_on(vdi, resize) : 0) {
           // Refused if it is larger already: another write was faster.
           const auto entry = cluster.locate(vdi);
@@ -155,6 +179,7 @@ int DiskFile::zero(std::uint64_t offset, std::uint64_t length, bool punch, asio:
     const auto piece = static_cast<std::uint32_t>(std::min(length, step - offset % step));
     const Status status = punch ? client->trim(offset, piece, yield) : client->write_zeroes(offset, piece, yield);
     if (status != Status::ok) return to_errno(status);
+    on_changed(*client);
     offset += piece;
     length -= piece;
   }

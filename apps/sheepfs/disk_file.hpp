@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "apps/sheepfs/cluster.hpp"
+#include "apps/sheepfs/unsynced_writes.hpp"
 #include "core/base/slice.hpp"
 #include "runtime/client/disk_client.hpp"
 #include "runtime/os/clock.hpp"
@@ -61,10 +62,13 @@ class DiskFile {
   bool is_open() const { return client_ && !client_->ended(); }
   void close_if_idle(Time now);
   void close() { client_.reset(); }
+  void on_release();  // of one open file
 
   // Writes beyond the end of the disk, which is made larger.
   int append(std::uint64_t offset, Slice data, asio::yield_context yield);
   void wrote(std::uint64_t end);  // notes that something was written up to there
+  void on_changed(const runtime::DiskClient& through) { unsynced_.on_changed(&through == client_.get()); }
+  int sync(asio::yield_context yield);
   int truncate(std::uint64_t length, asio::yield_context yield);
   int zero(std::uint64_t offset, std::uint64_t length, bool punch, asio::yield_context yield);
   // The next data, or the next hole, from `offset` on; the length counts as a hole. The error is an errno.
@@ -96,6 +100,8 @@ class DiskFile {
   std::uint64_t size_;                   // of the disk
   std::optional<std::uint64_t> length_;  // of the file, if it is not the disk's; never more than that
   std::shared_ptr<runtime::DiskClient> client_;
+  std::uint64_t write_losses_ = 0;  // see client::VdiEntry
+  UnsyncedWrites unsynced_;
   std::uint64_t used_ = 0;
   Time used_at_ = 0;
 };

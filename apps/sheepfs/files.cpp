@@ -105,7 +105,7 @@ void Filesystem::Impl::create(fuse_req_t req, fuse_ino_t parent, std::string nam
 
 void Filesystem::Impl::release(fuse_req_t req, fuse_ino_t inode, const fuse_file_info& info) {
   if (const auto file = disk(inode)) {
-    --file->opens;
+    file->on_release();
     file->touched_at = runtime::steady_now();
   } else {
     delete reinterpret_cast<std::string*>(info.fh);
@@ -207,7 +207,10 @@ void Filesystem::Impl::write_disk(fuse_req_t req, const std::shared_ptr<DiskFile
     const auto client = file->client();
     client->write(offset, payload, [this, req, file, client, offset, size, payload](Status status) {
       if (status != Status::ok && client->ended()) return write_disk(req, file, offset, payload);
-      if (status == Status::ok) file->wrote(offset + size);
+      if (status == Status::ok) {
+        file->on_changed(*client);
+        file->wrote(offset + size);
+      }
       status == Status::ok ? fuse_reply_write(req, size) : fuse_reply_err(req, to_errno(status));
     });
   };
@@ -245,17 +248,7 @@ void Filesystem::Impl::fsync(fuse_req_t req, fuse_ino_t inode) {
     fuse_reply_err(req, 0);
     return;
   }
-  const auto pass = [this, req, inode](const std::shared_ptr<runtime::DiskClient>& client) {
-    client->flush([this, req, inode, client](Status status) {
-      if (status != Status::ok && client->ended()) return fsync(req, inode);
-      fuse_reply_err(req, to_errno(status));
-    });
-  };
-  if (file->is_open()) return pass(file->client());
-  fiber([pass, req, file](asio::yield_context yield) {
-    const int error = file->reach(0, yield);
-    error == 0 ? pass(file->client()) : void(fuse_reply_err(req, error));
-  });
+  fiber([req, file](asio::yield_context yield) { fuse_reply_err(req, file->sync(yield)); });
 }
 
 void Filesystem::Impl::fallocate(fuse_req_t req, fuse_ino_t inode, int mode, std::uint64_t offset,

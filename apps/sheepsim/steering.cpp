@@ -58,6 +58,7 @@ constexpr Steering of_one_cluster[] = {
      "faults=late_writes guests=3 depth=16 ops=500 chaos_ms=10000 mix=read,write op_timeout=1500000000 copies=3"},
     {SimBug::ignore_min_copies, "faults=kill min_copies=2 witnesses=1 gateways=1 length_ms=4000"},
     {SimBug::journal_skip_replay, "final_power=1"},
+    {SimBug::lose_reply, ""},
     {SimBug::keep_moved_objects, "faults=kill,stop nodes=4 grace_ms=0"},
     {SimBug::limit_ignores_bytes, "io_limits=1 depth=16 ops=500"},
     {SimBug::limit_refills_at_new_owner, "io_limits=1 depth=16 ops=500 moves=1 faults=reconnect chaos_ms=8000"},

@@ -34,8 +34,9 @@ struct IoRequest {
   // Not 0, except for flush; at most max_io for reads and writes. From check to pages: objects.
   std::uint32_t length = 0;
   bool fua = false;
-  Payload data;          // of a write: `length` bytes; of a refill: a Substitute
-  bool of_heir = false;  // the entry may be a deleted snapshot
+  Payload data;                    // of a write: `length` bytes; of a refill: a Substitute
+  bool of_heir = false;            // the entry may be a deleted snapshot
+  std::uint64_t writes_since = 0;  // see sd::IoRequest
 };
 
 // What the service asks of its node. No call calls back into the service; results come later, by ticket. Ticket 0 is a
@@ -44,6 +45,8 @@ class Backend {
  public:
   virtual ~Backend() = default;
   virtual const cluster::State& state() const = 0;
+  // See cluster::write_position.
+  virtual std::uint64_t write_position(const cluster::Vdi&) const { return 0; }
   // The state holds all that was decided before `since`, or nobody can be asked. If not, that is found out: ask again.
   virtual bool is_current(Time) { return true; }
   // Requests without a key are taken, and anybody may ask for everything.

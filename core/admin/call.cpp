@@ -116,8 +116,14 @@ void Call::io(IoRequest request, Waiting waiting) {
   waiting.stream = stream;
   waiting.slot = slot;
   const bool transfers_data = request.kind == IoRequest::Kind::read || request.kind == IoRequest::Kind::write;
-  if (const cluster::Vdi* vdi = transfers_data ? backend.state().find(request.vid) : nullptr)
-    service.open_vdis_.on_io(stream, *vdi);
+  if (const cluster::Vdi* vdi = backend.state().find(request.vid)) {
+    OpenVdis& open = service.open_vdis_;
+    if (transfers_data) open.on_io(stream, *vdi);
+    const bool changes = request.kind == IoRequest::Kind::write || request.kind == IoRequest::Kind::zero;
+    request.writes_since = open.position(stream, *vdi);
+    if (const std::uint64_t position = changes && request.writes_since == 0 ? backend.write_position(*vdi) : 0)
+      request.fua = !open.set_position(stream, *vdi, position) || request.fua;
+  }
   const std::uint64_t ticket = backend.io(std::move(request));
   if (ticket == 0) return fail(SdError::again, waiting.what + ": " + std::string(to_string(Status::busy)));
   const bool fresh = service.ios_.emplace(ticket, std::move(waiting)).second;

@@ -59,6 +59,7 @@ class MemoryBudget {
   bool waits(StreamId stream) const { return members_.at(stream).wanted > 0; }
   bool short_of_room() const;  // somebody waits for what others hold, not for its own answers to leave
   std::size_t held() const { return held_; }
+  std::size_t size() const { return bytes_; }
   std::size_t held(StreamId stream) const { return members_.at(stream).held; }
   void check_invariants() const;
 

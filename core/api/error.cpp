@@ -72,6 +72,8 @@ SdError to_error(Status status) {
     case Status::behind: return SdError::again;
     case Status::unavailable: return SdError::again;
     case Status::damaged: return SdError::eio;
+    case Status::away:
+    case Status::lost_writes: return SdError::eio;
     case Status::busy: return SdError::again;
     case Status::shutting_down: return SdError::shutdown;
     case Status::not_supported: return SdError::no_support;

@@ -218,6 +218,9 @@ struct VdiEntry {
   std::uint64_t taken = 0;
   VdiStatus status = {};
   bool returning = false;  // the change was cancelled, and `moved` shrinks
+  // Changes whenever unflushed writes may have been lost. A client that writes over several connections compares it
+  // before its first write and after its flush.
+  std::uint64_t write_losses = 0;
   static void fields(auto& s, auto&& f) {
     f(s.vid, s.name, s.size, s.copies, s.policy, s.owner, s.owner_address, s.deleting, s.next_copies, s.next_policy,
       s.moved, s.objects, s.snapshot, s.ready, s.lock, s.lock_address, s.lock_client, s.taken);
@@ -225,6 +228,7 @@ struct VdiEntry {
   static void tagged_fields(auto& s, auto& f) {
     f.at(19)(s.status);
     f.at(24)(s.returning);
+    f.at(70)(s.write_losses);
   }
 };
 struct PinEntry {

@@ -106,6 +106,17 @@ inline constexpr Level coded_blocks_level = 5;
 inline constexpr Level shards_level = 5;
 // Holders can be registered (cluster/registrations.hpp).
 inline constexpr Level registrations_level = 5;
+// A flush covers writes that replicas have lost with their power, and block clients wait for absent replicas:
+// docs/design/flushes.md.
+inline constexpr Level keepers_level = 6;
+// A VDI or pool can have durable writes (cluster/vdi_properties.hpp).
+inline constexpr Level durable_writes_level = 6;
+// A minimum of copies can follow the VDI's redundancy (cluster/min_copies.hpp).
+inline constexpr Level auto_min_copies_level = 6;
+// The log names the nodes that have lost drives or flushed writes (cluster/storage_loss.hpp).
+inline constexpr Level storage_loss_level = 6;
+// A `space` request with `trims` asks for half of the reserve, and a selection to adopt can allow using it.
+inline constexpr Level reserve_moves_level = 6;
 // Levels 1 to 5 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 6;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

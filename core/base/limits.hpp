@@ -3,6 +3,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "core/base/time.hpp"
+
 namespace sd::limits {
 
 // Disks are cut into objects of this size; part of the on-disk format.
@@ -50,5 +52,8 @@ inline constexpr std::size_t max_command = 64u << 10;  // one command in the clu
 static_assert(object_size % chunk_size == 0 && chunk_size % block_size == 0 && block_size % sector_size == 0);
 static_assert(max_peer_payload >= object_size, "recovery sends objects whole");
 static_assert(max_peer_header >= 2 * max_command, "a log entry must fit into a message");
+
+// How long an owner waits for absent replicas that may hold what restarted ones have lost.
+inline constexpr Time absence_timeout = seconds(30);
 
 }  // namespace sd::limits

@@ -127,6 +127,17 @@
   X(cut_early, "a disk takes writes after a snapshot while earlier ones are still under way")                         \
   X(copy_unflushed, "the index names a copy of what an ancestor held before it is durable")                           \
   X(copy_partly, "an object of which some pieces were copied from an ancestor counts as whole")                       \
+  X(lose_reply, "one reply to an NBD write in 50 is never sent")                                                      \
+  X(flush_hides_loss, "a flush succeeds although the keeper of lost writes is gone")                                  \
+  X(skip_replay, "a keeper replays nothing after a power failure")                                                    \
+  X(replay_over_durable_write, "a replay undoes a later write with FUA")                                              \
+  X(replay_over_newer_write, "another node writes while the keeper can still replay")                                 \
+  X(flush_ignores_alarm, "a read or flush that was in flight at a power failure is not repeated")                     \
+  X(reconnect_forgets_writes, "a client that resumes is taken for one without unflushed writes")                      \
+  X(vhost_stop_without_flush, "a guest moves to another node with unflushed writes")                                  \
+  X(fail_when_away, "a block client gets an error while its data are away")                                           \
+  X(repeat_returned_write, "a write that was returned for an absent object is applied twice to another one")          \
+  X(waiting_takes_all_memory, "requests that wait for absent replicas take the memory of other VDIs")                 \
   X(remember_lost_entries, "an owner goes by index entries that all members have lost with their power")              \
   X(copy_over_own, "a copy of what an ancestor holds overwrites what the disk has written there itself")              \
   X(forget_own_blocks, "what was written to an object that lacks pieces is read from the ancestor all the same")      \

@@ -24,6 +24,8 @@ std::string_view to_string(Status status) {
     case Status::forbidden: return "this key has no access to a VDI of that name";
     case Status::locked: return "another client has attached the VDI exclusively; see `dog vdi lock list`";
     case Status::undecided: return "not committed yet; it may still take effect when a majority can be reached";
+    case Status::away: return "the nodes that have the data are down";
+    case Status::lost_writes: return "unflushed writes may have been lost in a power failure";
   }
   return "unknown status";
 }

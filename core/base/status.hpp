@@ -23,11 +23,13 @@ enum class Status : std::uint8_t {
   shutting_down,
   not_supported,
   read_only,
-  forbidden,  // the key of whoever asks does not permit it
-  locked,     // another client has attached the disk exclusively
-  undecided,  // of a command: it was not carried out, and may be as soon as a majority can be reached
+  forbidden,    // the key of whoever asks does not permit it
+  locked,       // another client has attached the disk exclusively
+  undecided,    // of a command: it was not carried out, and may be as soon as a majority can be reached
+  away,         // the nodes that have the data are down; only between a VDI's owner and a gateway
+  lost_writes,  // the client's unflushed writes may be lost; only between a gateway and a front
 };
-inline constexpr Status last_status = Status::undecided;
+inline constexpr Status last_status = Status::undecided;  // of those that stores and the cluster log use
 
 // One lowercase phrase, as it follows a colon in an error message.
 std::string_view to_string(Status status);

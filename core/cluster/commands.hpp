@@ -14,6 +14,7 @@
 #include "core/cluster/holders.hpp"
 #include "core/cluster/io_limits.hpp"
 #include "core/cluster/journal_marks.hpp"
+#include "core/cluster/keepers.hpp"
 #include "core/cluster/labels.hpp"
 #include "core/cluster/mirrors.hpp"
 #include "core/cluster/ownership.hpp"
@@ -25,6 +26,7 @@
 #include "core/cluster/storage_loss.hpp"
 #include "core/cluster/trash.hpp"
 #include "core/cluster/vdi_properties.hpp"
+#include "core/cluster/write_loss.hpp"
 
 namespace sd::cluster {
 
@@ -321,7 +323,7 @@ using CommandBody =
           SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror, ReportMirror,
           BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi,
           MarkRangesClean, SetScrubPeriod, MarkScrub, BeginRepairs, EraseInTransfer, NoteDamage, SeedTransfer,
-          RegisterHolder, UnregisterHolder>;
+          RegisterHolder, UnregisterHolder, KeepWrites, RecallKeeper, ReleaseKeeper, EvictKeeper, OutwaitAbsent>;
 
 struct Command {
   NodeId proposer = 0;

@@ -14,7 +14,6 @@ namespace sd::cluster {
 // Stored instead of a number: an acknowledged write survives one loss if writes can still go on after one. So 3 copies
 // need 2, 2 copies need 1, 2:1 needs 2 strips, and 4:2 needs 5.
 inline constexpr std::uint8_t auto_min_copies = UINT8_MAX;
-inline constexpr Level auto_min_copies_level = 6;
 static_assert(auto_min_copies > limits::max_copies);
 
 // The VDI's own setting, or else the cluster's.

@@ -56,6 +56,7 @@ Result perform(State& state, std::uint64_t index, const ReassignShare&);
 Result perform(State& state, std::uint64_t index, const Evacuate&);
 Result perform(State& state, std::uint64_t index, const EndProbation&);
 Result perform(State& state, std::uint64_t index, const SwitchSidelining&);
+Result perform(State& state, std::uint64_t index, const OutwaitAbsent&);
 // Before and after a change of labels or pools.
 Objection layout_change_objection(const State& state);
 void begin_epoch_if_layout_changed(State& state, std::uint64_t index);
@@ -76,6 +77,13 @@ Result perform(State& state, std::uint64_t index, const SetAttribute&);
 Vdi* entry_of(State& state, const DiskId& disk);  // null: it is gone
 Vid free_vid(const State& state, const std::string& name);
 void begin_deleting(State& state, Vdi& vdi);
+
+// --- keepers.cpp
+
+Result perform(State& state, std::uint64_t index, const KeepWrites&);
+Result perform(State& state, std::uint64_t index, const RecallKeeper&);
+Result perform(State& state, std::uint64_t index, const ReleaseKeeper&);
+Result perform(State& state, std::uint64_t index, const EvictKeeper&);
 
 // --- ownership.cpp
 

@@ -53,6 +53,7 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   state.trash = {0, state.trash.last_id, {}};
   state.mirrors = {};
   state.io_limits.clear();
+  state.keepers.clear();
   reset_pools(state, index);
   return {};
 }

@@ -21,6 +21,7 @@ void forget_notes(State& state, std::uint64_t known_as) {
   state.holders.erase(known_as);
   state.barriers.erase(known_as);
   state.io_limits.erase(known_as);
+  state.keepers.erase(known_as);
   state.attributes.erase(state.attributes.lower_bound({known_as, {}}),
                          state.attributes.lower_bound({known_as + 1, {}}));
 }

@@ -127,6 +127,7 @@ Result perform(State& state, std::uint64_t index, const UnlockDisk& unlock) {
   const std::string holder = state.holders_of(*found).current;
   if (!holder.empty() && !fence_holder(state, *found, holder)) return {Status::no_space};
   release_lock(state, index, state.vdis.at(found->vid));
+  if (!holder.empty()) cancel_replay_of_fenced(state, index, *found);
   return {};
 }
 
@@ -194,6 +195,7 @@ Result perform(State& state, std::uint64_t index, const TransferLock& transfer) 
     return {Status::locked};
   if (!replaced.empty() && !fence_holder(state, vdi, replaced)) return {Status::no_space};
   give_to_holder(state, index, vdi, transfer.to);
+  if (!replaced.empty()) cancel_replay_of_fenced(state, index, vdi);
   std::erase(state.holders.at(vdi.known_as).fenced, HolderName{transfer.to});
   return {};
 }

@@ -58,6 +58,10 @@ void note_change(const State& state, Member& member, std::uint64_t index) {
   if (state.level >= ranges_level) member.changed_at = index;
 }
 
+void note_lost_volatile(const State& state, Member& member, std::uint64_t index) {
+  if (state.level >= keepers_level) member.lost_volatile_at = index;
+}
+
 void begin_epoch(State& state, std::uint64_t index, bool concerns_all = false) {
   // A member whose zone is needed gets its share back, and may still stay out of the write path. Each return to the
   // ring changes what the others are needed for.
@@ -75,6 +79,8 @@ void begin_epoch(State& state, std::uint64_t index, bool concerns_all = false) {
       record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.takes_writes(), false});
   if (state.level >= pools_level) record.layouts = layouts_of(state, record);
   append_epoch(state, std::move(record), concerns_all);
+  const auto has_just_lost = [&](const auto& each) { return each.second.lost_volatile_at == index; };
+  if (std::ranges::any_of(state.members, has_just_lost)) alarm_keepers(state, index);
   end_locks_of_absent(state, index);
 }
 
@@ -98,6 +104,7 @@ Result perform(State& state, std::uint64_t index, const Join& join) {
   joined.up = joined.placed = true;
   joined.left = false;
   joined.changed_at = found != state.members.end() ? found->second.changed_at : 0;
+  joined.lost_volatile_at = found != state.members.end() ? found->second.lost_volatile_at : 0;
   joined.draining = found != state.members.end() && found->second.draining;
   if (found != state.members.end() && found->second.weighed && wanted.vnodes > 0) {
     joined.vnodes = found->second.vnodes;
@@ -110,6 +117,10 @@ Result perform(State& state, std::uint64_t index, const Join& join) {
   }
   if (found != state.members.end() && found->second == joined) return {};
   note_change(state, joined, index);
+  if (found != state.members.end() && found->second.incarnation != joined.incarnation) {
+    evict_keepers_at(state, index, joined.id);
+    if (!of_one_boot(found->second.incarnation, joined.incarnation)) note_lost_volatile(state, joined, index);
+  }
   state.members[wanted.id] = joined;
   // A new node at the address of one that is down: that one's disk is gone, so nobody waits for it. A known one may
   // only have moved.
@@ -177,6 +188,7 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   if (found == state.members.end()) return {Status::not_found};
   if (found->second.incarnation != forget.incarnation || !state.is_forgettable(found->second)) return {Status::stale};
   state.members.erase(found);
+  evict_keepers_at(state, index, forget.id);
   state.journal_marks.erase(forget.id);
   state.scrubs.erase(forget.id);
   state.storage_losses.erase(forget.id);
@@ -191,8 +203,11 @@ Result perform(State& state, std::uint64_t index, const GiveUp&) {
   for (EpochRecord& record : state.epochs)
     for (RingMember& m : record.members)
       if (const Member* now = state.member(m.id); !now || !now->up) m.given_up = true;
-  for (auto& [id, member] : state.members)
-    if (!member.up) member.placed = false;
+  for (auto& [id, member] : state.members) {
+    if (member.up) continue;
+    member.placed = false;
+    note_lost_volatile(state, member, index);
+  }
   state.forced_at = index;
   if (state.level >= repairs_level)
     for (auto& [name, mirror] : state.mirrors.by_name) mirror.damage.anywhere = true;
@@ -228,7 +243,18 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
   }
   if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
   note_change(state, state.members.at(lost.id), index);
+  note_lost_volatile(state, state.members.at(lost.id), index);
   begin_epoch(state, index);
+  return {};
+}
+
+// Owners start afresh in a new epoch: what they remember may be among the lost writes.
+Result perform(State& state, std::uint64_t index, const OutwaitAbsent& outwait) {
+  if (outwait.epoch != state.epoch() || !needs_outwait(state)) return {Status::stale};
+  if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
+  count_absent_as_lost(state, index);
+  state.outwaited_at = index;
+  begin_epoch(state, index, true);
   return {};
 }
 

@@ -38,6 +38,7 @@ Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::
 
 // What is kept about a disk beside its entry goes on with the entry that is known as `to`.
 void hand_on_notes(State& state, std::uint64_t from, std::uint64_t to) {
+  state.keepers.erase(from);  // its writes are discarded
   if (auto list = state.grants.extract(from); !list.empty()) {
     list.key() = to;
     state.grants.insert(std::move(list));
@@ -208,6 +209,7 @@ Result perform(State& state, std::uint64_t index, const ShrinkVdi& shrink) {
   Vdi& smaller = vdi->owner == 0 ? *vdi : freeze(state, index, *vdi, {});  // nothing was ever written to it
   state.lookup.change(smaller, [&] { smaller.size = shrink.size; });
   smaller.inherited = std::min(smaller.inherited, shrink.size);
+  limit_replay_to_size(state, index, smaller);
   return {};
 }
 

@@ -57,6 +57,8 @@ struct Member {
   bool outside_default = false;
   // Log index at which it last joined, went down or lost a drive. From ranges_level on.
   std::uint64_t changed_at = 0;
+  // Log index from which it may lack unflushed writes that it had acknowledged: see write_loss.hpp.
+  std::uint64_t lost_volatile_at = 0;
   bool takes_writes() const { return up && !sidelined; }
   bool has_share() const { return placed && !draining && vnodes > 0; }
   friend bool operator==(const Member&, const Member&) = default;
@@ -69,6 +71,7 @@ struct Member {
   static void tagged_fields(auto& m, auto& f) {
     f.at(17)(m.newest);
     f.at(50)(m.changed_at);
+    f.at(70)(m.lost_volatile_at);
   }
 };
 

@@ -74,13 +74,15 @@ Result perform(State& state, std::uint64_t index, const UnregisterHolder& remove
   // Another kind of lock keeps registrations out, and its end raises the index.
   if (vdi.lock.held() && state.holders_of(vdi).registered.empty()) return {};
   Holders& holders = state.holders[vdi.known_as];
-  std::erase_if(holders.registered, [&](const Registration& each) { return each.holder == remove.holder; });
+  const bool fences =
+      std::erase_if(holders.registered, [&](const Registration& each) { return each.holder == remove.holder; }) > 0;
+  std::erase_if(holders.connections,
+                [&](const HolderConnection& each) { return !holders.registration(each.registration); });
+  if (fences) cancel_replay_of_fenced(state, index, vdi);
   if (holders.registered.empty()) {
     release_lock(state, index, vdi);
     return {};
   }
-  std::erase_if(holders.connections,
-                [&](const HolderConnection& each) { return !holders.registration(each.registration); });
   holders.current = holders.registered.front().holder;
   if (!SD_BUG(unregister_without_barrier)) raise_lock_index(index, vdi.lock);
   return {};

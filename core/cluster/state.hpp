@@ -78,6 +78,10 @@ class State {
   std::map<NodeId, ScrubPosition> scrubs;
   // From storage_loss_level on:
   std::map<NodeId, StorageLoss> storage_losses;  // none is empty
+  // From keepers_level on:
+  std::map<std::uint64_t, Keeper> keepers;  // by Vdi::known_as
+  std::uint64_t last_alarm = 0;             // no Keeper::alarm_at is later
+  std::uint64_t outwaited_at = 0;           // log index of the last OutwaitAbsent
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
@@ -191,6 +195,8 @@ class State {
     f.at(51)(s.history_index, s.scrub_period_s);
     f.at(53).map(s.scrubs, limits::max_members);
     f.at(60).map(s.storage_losses, limits::max_members);
+    f.at(70).map(s.keepers, limits::max_vdis);
+    f.at(71)(s.last_alarm, s.outwaited_at);
     if (f.level >= next_level) f.at(1000)(s.level_since);
   }
 };

@@ -12,8 +12,6 @@ namespace sd::cluster {
 
 class State;
 
-inline constexpr Level storage_loss_level = 6;
-
 struct StorageLoss {
   static constexpr std::size_t max_drives_text = 256;
   std::optional<std::uint64_t> drive_since = {};  // see Disks::missing_since

@@ -6,7 +6,6 @@
 
 namespace sd::cluster {
 
-inline constexpr Level durable_writes_level = 6;
 // Whether each write must be durable before its reply, because the VDI or its pool has that setting.
 bool has_durable_writes(const State& state, const Vdi& vdi);
 

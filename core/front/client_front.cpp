@@ -66,6 +66,7 @@ IoRequest ClientFront::io_of(client::IoRequest&& request) {
   io.length = request.length;
   io.fua = request.fua;
   io.of_heir = request.of_heir;
+  io.writes_since = request.writes_since;
   io.payload = std::move(request.data);
   return io;
 }

@@ -46,6 +46,12 @@ class Host {
   virtual bool is_throttled(std::uint64_t /*known_as*/) const { return false; }
   // The VDI's clients and locks belong to this shard of the node.
   virtual bool is_here(const cluster::Vdi&) { return true; }
+  // See cluster::Stalls.
+  virtual bool may_stall(const cluster::Vdi&) { return false; }
+  // See cluster::write_position.
+  std::uint64_t write_position(std::uint64_t known_as) const {
+    return cluster::write_position(state(), known_as, holder(0).node);
+  }
 
  protected:
   ~Host() = default;

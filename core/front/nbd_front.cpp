@@ -89,7 +89,8 @@ bool NbdFront::take(Connection& connection, std::size_t bytes) {
     connection.granted = 0;
     return true;
   }
-  if (budget_.waits(connection.stream) || has_backlog(connection, bytes)) return false;
+  if (budget_.waits(connection.stream) || has_backlog(connection, bytes) || would_starve_others(connection, bytes))
+    return false;
   budget_.want(connection.stream, bytes);
   while (const auto next = budget_.next()) {
     if (next->stream == connection.stream) return true;
@@ -483,6 +484,8 @@ void NbdFront::resolve(Time now, StreamId stream, Connection& connection, Stream
 
 void NbdFront::open_export(Connection& connection, const ExportName& name, nbd::Effects& nfx) {
   auto info = find(connection.who, name);
+  if (info && !info->read_only) info->position = position_of(connection, *disk_of(name.vdi));
+  connection.has_written = connection.session.agreement().resumes;
   if (info && !connection.since.empty()) {
     const std::string snapshot = info->name.substr(0, info->name.find('@')) + "@" + connection.since;
     const cluster::Vdi* vdi = host_.state().find(std::string_view(snapshot));
@@ -615,9 +618,9 @@ void NbdFront::on_map(Connection& connection, const Ticket& ticket, const Payloa
     io.offset = (first + i) * limits::object_size;
     io.length = 1;
     io.lock = connection.lock;
-    ++connection.submitted;
     ++allocation.open;
-    host_.submit({this, connection.stream, ticket.id, io.kind, ticket.offset, ticket.length, i}, std::move(io));
+    start_query(connection, {this, connection.stream, ticket.id, io.kind, ticket.offset, ticket.length, i},
+                std::move(io));
   }
   if (allocation.open == 0) tell_allocation(connection, ticket, nfx);
 }
@@ -657,8 +660,7 @@ void NbdFront::ask_sources(Connection& connection, std::uint64_t id, std::uint64
   io.created_index = disk.known_as;
   io.offset = offset / limits::object_size * limits::object_size;
   io.length = std::min(objects_of(offset, length), disk.objects() - offset / limits::object_size);
-  ++connection.submitted;
-  host_.submit({this, connection.stream, id, io.kind, offset, length, disk.vid}, std::move(io));
+  start_query(connection, {this, connection.stream, id, io.kind, offset, length, disk.vid}, std::move(io));
 }
 
 void NbdFront::on_sources(Connection& connection, const Ticket& ticket, const IoDone& done, nbd::Effects& nfx) {
@@ -744,6 +746,7 @@ void NbdFront::on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx) 
     with_waits_.insert(ticket.stream);
     return;
   }
+  if (SD_BUG(lose_reply) && ticket.kind == IoRequest::Kind::write && now / 997 % 50 == 0) return;
   if (ticket.kind == IoRequest::Kind::write || ticket.kind == IoRequest::Kind::zero) at->second.unflushed = true;
   if (const auto zeroing = at->second.zeroings.find(ticket.id); zeroing != at->second.zeroings.end()) {
     zeroing->second.in_flight -= ticket.length;
@@ -756,6 +759,8 @@ void NbdFront::on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx) 
     on_blocks(at->second, ticket, std::move(done), nfx);
   else
     session.reply(ticket.id, done.status, std::span<const Slice>(done.payload.data(), done.payload.size()), nfx);
+  // A service starts afresh on a new connection. A guest must not: it would take the next flush for a success.
+  if (done.status == Status::lost_writes && session.agreement().keepalives) session.shutdown(nfx);
   done.payload.clear();
   carry_out(now, ticket.stream, at->second, nfx, fx);
   serve(now, fx);

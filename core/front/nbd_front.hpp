@@ -1,7 +1,8 @@
 // NBD: each disk of the cluster is an export, and so is each snapshot, NAME@TAG, read-only. A client that connects
 // while the cluster cannot say which disks there are waits for that, 15 s at most. So does a request while nobody can
 // serve it: without end, or for `patience`; then it and whatever else the connection has in flight fails. Whether such
-// a write was carried out is not known, as after a connection that broke.
+// a write was carried out is not known, as after a connection that broke. Only Sheepdog's own clients, which ask for
+// keepalives and have timeouts of their own, do not wait for absent replicas.
 //
 // An export is a VDI by its name, with or without a lock (export_name.hpp, locks.hpp). A client that finds the VDI
 // locked waits 10 s, since the lock of a connection whose node died lasts until that node is removed. A client that
@@ -139,12 +140,16 @@ class NbdFront final : public Front {
     bool attached = false;  // it has begun to use its disk
     SpaceRetries retries;
     bool unflushed = false;          // a change has completed since the last flush began
+    bool has_written = false;        // on this connection, or on the one that it resumes
     Time final_flush_until = never;  // the client has disconnected, and the stream stays open for a flush
   };
   static constexpr std::uint64_t final_flush_id = 0;  // no request of a session has it
 
   bool take(Connection& connection, std::size_t bytes);
   bool has_backlog(const Connection& connection, std::size_t bytes) const;
+  bool would_starve_others(const Connection& connection, std::size_t bytes);
+  std::uint64_t position_of(const Connection& connection, const cluster::Vdi& vdi) const;
+  void start_query(Connection& connection, const Ticket& ticket, IoRequest&& io);
   void account(const Connection& connection);  // after anything that may change what the session holds
   void serve(Time now, StreamEffects& fx);     // after anything that may have freed memory
   void note_throttled(Time now, StreamEffects& fx);
@@ -202,6 +207,7 @@ class NbdFront final : public Front {
   std::uint64_t judged_index_ = 0;   // State::access_index by which the connections are as they are
   std::vector<StreamId> resolving_;  // those whose export is being looked up
   std::set<StreamId> with_waits_;    // for free space or a final flush; some may have closed since
+  std::set<StreamId> held_back_;     // by would_starve_others; likewise
   Time check_waits_at_ = 0, warn_of_space_at_ = 0;
 
   bool stopping_ = false;

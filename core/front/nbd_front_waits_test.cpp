@@ -1,4 +1,5 @@
-// Requests that wait for free space, and the flush at a clean disconnect.
+// Requests that wait for free space or absent replicas, and the flush at a clean disconnect.
+#include "core/base/planted_bug_test.hpp"
 #include "core/front/test_support.hpp"
 
 namespace sd::front::nbd_front_test {
@@ -96,6 +97,21 @@ TEST_F(NbdWaitsTest, TheWaitDoesNotKeepMemoryFromOthers) {
   ASSERT_EQ(fx_.close, std::vector<StreamId>{2});
   small.on_closed(seconds(1), 2, fx_);
   EXPECT_EQ(host_.requests.back().second.kind, IoRequest::Kind::read);
+}
+
+TEST_F(NbdWaitsTest, RequestsForAbsentReplicasLeaveMemoryToOtherVdis) {
+  host_.create("b");
+  host_.stalled = "a";
+  expect_only_bug_breaks(SimBug::waiting_takes_all_memory, [&] {
+    NbdFront small(host_, locks_, pool_, {}, 4u << 20);
+    std::deque<Peer> peers;
+    for (StreamId stream = 2; stream < 12; ++stream) {
+      Peer& peer = peers.emplace_back(small, pool_, stream, stream < 11 ? "a" : "b");
+      for (int i = 0; i < 4; ++i) peer.client.read(0, 256u << 10);
+      peer.carry(0);
+    }
+    return std::exchange(host_.requests, {}).back().second.vid == host_.state().find("b")->vid;
+  });
 }
 
 TEST_F(NbdWaitsTest, ACleanDisconnectFlushesBeforeItCloses) {

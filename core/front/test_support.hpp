@@ -15,6 +15,7 @@ class FakeHost final : public Host {
  public:
   const cluster::State& state() const override { return state_; }
   bool knows_disks(Time) override { return knows; }
+  bool may_stall(const cluster::Vdi& vdi) override { return vdi.name == stalled; }
   std::uint64_t submit(const Ticket& ticket, IoRequest&& io) override {
     requests.emplace_back(ticket, std::move(io));
     return requests.size();
@@ -36,6 +37,7 @@ class FakeHost final : public Host {
   }
 
   bool knows = true;
+  std::string stalled;
   std::vector<std::pair<Ticket, IoRequest>> requests;
   std::vector<StreamId> abandoned;
 

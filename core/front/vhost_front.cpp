@@ -135,9 +135,17 @@ void VhostFront::tick(Time now, StreamEffects& fx) {
     if (!guest.device) continue;
     follow_state(now, guest);
     if (retries) guest.device->retry();
+    if (retries && timeout_ > 0) time_out(guest);
     settle(now, guest, fx);
   }
   sleep();  // a busy driver never does, and would poll idle guests forever
+}
+
+void VhostFront::time_out(Guest& guest) {
+  if (!guest.device->time_out(timeout_ / seconds(1))) return;
+  ++guest.timeouts;
+  guest.report("requests failed: the cluster did not serve them within --vhost-timeout");
+  host_.abandon(*this, guest.stream);
 }
 
 void VhostFront::follow_state(Time now, Guest& guest) {
@@ -207,7 +215,7 @@ void VhostFront::Guest::submit(std::uint32_t id, IoRequest&& io) {
   if (io.on_credit) on_credit = {on_credit.requests + 1, on_credit.bytes + qos::bytes_moved(io)};
   ++submitted;
   has_submitted = true;
-  const Ticket ticket{&front, stream, id, io.kind, io.offset, static_cast<std::uint32_t>(io.length)};
+  const Ticket ticket{&front, stream, id, io.kind, io.offset, static_cast<std::uint32_t>(io.length), timeouts};
   front.host_.submit(ticket, std::move(io));
 }
 
@@ -215,7 +223,8 @@ void VhostFront::on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx
   Guest& guest = guests_.at(ticket.stream);
   --guest.submitted;
   if (guest.device) {
-    guest.device->on_done(static_cast<std::uint32_t>(ticket.id), done.status, done.payload);
+    if (ticket.part == guest.timeouts)
+      guest.device->on_done(static_cast<std::uint32_t>(ticket.id), done.status, done.payload);
     settle(now, guest, fx);
   } else if (guest.stage == Guest::Stage::closed && guest.submitted == 0) {
     guests_.erase(ticket.stream);

@@ -18,9 +18,10 @@ namespace sd::front {
 
 class VhostFront final : public Front {
  public:
-  // `memory` is divided among the guests, for their data in flight.
-  VhostFront(Host& host, Locks& locks, BufferPool& pool, vhost::SocketDirectory* directory, std::size_t memory)
-      : host_(host), locks_(locks), pool_(pool), memory_(memory), sockets_(directory) {}
+  // `memory` is divided among the guests, for their data in flight. Requests fail after `timeout`; 0: never.
+  VhostFront(Host& host, Locks& locks, BufferPool& pool, vhost::SocketDirectory* directory, std::size_t memory,
+             Time timeout = 0)
+      : host_(host), locks_(locks), pool_(pool), memory_(memory), timeout_(timeout), sockets_(directory) {}
   void set_memory(std::size_t bytes) { memory_ = bytes; }
 
   // Opens a stream. False: it is refused. `link` must live until `on_closed`.
@@ -67,6 +68,7 @@ class VhostFront final : public Front {
           since(now) {}
     void submit(std::uint32_t id, IoRequest&& io) override;
     void report(std::string text) override { problem = std::move(text); }
+    std::uint64_t write_position() const override { return front.host_.write_position(known_as); }
 
     VhostFront& front;
     const StreamId stream;
@@ -81,6 +83,7 @@ class VhostFront final : public Front {
     std::uint64_t lock = 0;
     std::size_t submitted = 0;  // a closed guest is kept until this is 0
     bool has_submitted = false;
+    std::uint64_t timeouts = 0;  // as Ticket::part, it tells the requests that have failed already
     bool awake = false;
     // A stop must be quick, so its requests pass the VDI's limits. The guest then rests for as long as they would have
     // taken, and a stop during that rest gets no credit.
@@ -95,6 +98,7 @@ class VhostFront final : public Front {
   void attach(Time now, Guest& guest, const cluster::Vdi& vdi);
   void revoke(Guest& guest, const std::string& why);
   void wake(Guest& guest);
+  void time_out(Guest& guest);
   // Call it after each input to the guest's device or session.
   void settle(Time now, Guest& guest, StreamEffects& fx, vhost::Result<> result = {});
   void report(Time now, Guest& guest, StreamEffects& fx);
@@ -105,6 +109,7 @@ class VhostFront final : public Front {
   Locks& locks_;
   BufferPool& pool_;
   std::size_t memory_;
+  const Time timeout_;
   VhostSockets sockets_;
   std::map<StreamId, Guest> guests_;
   std::vector<Guest*> awake_;

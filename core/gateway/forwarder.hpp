@@ -39,9 +39,9 @@ class Forwarder {
   void on_answer(std::uint64_t number, Status status, bool changes, bool interrupted, Oid object) {
     const auto at = known_.find(number);
     if (at == known_.end()) return;
+    const bool comes_again = status == Status::stale || status == Status::away;
     if (changes)
-      at->second = {status == Status::stale ? Known::Stage::to_begin : Known::Stage::answered, interrupted, status,
-                    object};
+      at->second = {comes_again ? Known::Stage::to_begin : Known::Stage::answered, interrupted, status, object};
     else
       known_.erase(at);
   }

@@ -127,6 +127,10 @@ Status Gateway::judge_lock(Pending& p, const cluster::Vdi& vdi) const {
   const bool writes = p.request.is_change(), exclusive = p.request.lock != 0;
   if (p.from != 0 && p.lock_index > lock.index) return Status::stale;  // this node has yet to hear of it
   if (SD_BUG(take_fenced_writes) && p.from != 0) return Status::ok;
+  if (p.request.replays) {
+    p.lock_index = lock.index;
+    return Status::ok;
+  }
   const auto has_lock = [&] {
     // A registered holder is checked by its own node. The request names no registration beyond that.
     const cluster::Holders& holders = state_.holders_of(vdi);
@@ -151,9 +155,7 @@ bool Gateway::earlier_changes_are_over(const cluster::Vdi& vdi) {
   if (settled == vdi.lock.index) return true;
   bool over = true;
   pending_.each([&](std::uint64_t, const Pending& other) {
-    if (other.where == Pending::Where::volume && other.request.created_index == vdi.known_as &&
-        other.request.is_change() && other.lock_index < vdi.lock.index)
-      over = false;
+    if (other.is_running_change_of(vdi.known_as) && other.lock_index < vdi.lock.index) over = false;
   });
   if (over) settled = vdi.lock.index;
   return over;
@@ -171,10 +173,10 @@ static bool was_refused_under_old_lock(const cluster::Vdi* vdi, const auto& p) {
   return vdi && p.repeats == 0 && p.lock_index < vdi->lock.index;
 }
 
-// The sender knows of a later lock. Or of a later entry of the VDI, or a later level: it would not have its retry
-// looked up in this one.
+// The sender knows of a later lock or keeper. Or of a later entry of the VDI, or a later level: it would not have its
+// retry looked up in this one.
 bool Gateway::is_ahead_of_log(const Pending& p, const cluster::Vdi& vdi) const {
-  if (p.lock_index > std::max(vdi.lock.index, state_.applied)) return true;
+  if (p.lock_index > std::max(vdi.lock.index, state_.applied) || p.request.keeper > state_.applied) return true;
   return p.first_index > state_.applied && p.request.is_change() &&
          (vdi.vid != p.request.vid || (p.request.watermark != 0 && state_.level < retries_level));
 }
@@ -190,6 +192,8 @@ bool Gateway::is_of_other_process(const Pending& p) const {
 void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   Pending& p = *pending_.find(id);
   IoRequest& r = p.request;
+  if (p.away_in != 0 && p.away_in == state_.epoch() && now < p.again_at && p.where == Pending::Where::waiting) return;
+  p.away_in = 0;
   const bool by_number = SD_BUG(number_is_disk) || (SD_BUG(write_frozen) && state_.find(r.vid));
   const auto* vdi = by_number ? state_.find(r.vid) : entry_for(state_, p);
   // Each entry of a disk has another answer to this. Who asks has to know from his own log which one gives it.
@@ -243,11 +247,15 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   }
   if (serving_) {
     const auto* owner = state_.member(vdi->owner);
-    if (owns && (jobs_.held_by_handover(vdi->vid) || jobs_.held_by_cut(now, r, p.first_index, p.asker, *vdi, out))) {
+    const cluster::Keeper* keeper = owns && r.is_change() ? &cluster::keeper_of(state_, vdi->known_as) : nullptr;
+    const Status kept = keeper ? judge_keeper(p, *keeper) : Status::ok;
+    if (kept == Status::behind || (kept == Status::stale && p.from != 0)) return finish(now, id, kept, {}, out);
+    if (owns && (kept == Status::stale || jobs_.held_by_handover(vdi->vid) ||
+                 jobs_.held_by_cut(now, r, p.first_index, p.asker, *vdi, out))) {
       waiting_.insert(id);
       return;
     }
-    if (owns) return serve_here(now, id, *vdi, out);
+    if (owns) return serve_here(now, id, *vdi, keeper, out);
     if (owner && owner->up) {
       waiting_.erase(id);
       if (p.first_index == 0) p.first_index = state_.applied;
@@ -259,7 +267,9 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   waiting_.insert(id);
 }
 
-void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, GatewayEffects& out) {
+// `keeper` is set for a change.
+void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, const cluster::Keeper* keeper,
+                         GatewayEffects& out) {
   Pending& p = *pending_.find(id);
   const IoRequest& r = p.request;
   if (p.first_index == 0) p.first_index = state_.applied;
@@ -273,7 +283,8 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
     finish(now, id, Status::io_error, {}, out);
     return;
   }
-  if (!earlier_changes_are_over(vdi)) {
+  if (!earlier_changes_are_over(vdi) ||
+      (keeper ? awaits_other_term(p, *keeper) : r.keeper != 0 && awaits_kept_writes(r))) {
     waiting_.insert(id);
     return;
   }
@@ -281,8 +292,10 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
     finish(now, id, Status::busy, {}, out);
     return;
   }
-  const auto order =
-      r.is_change() ? order_with_trims(now, r, vdi, attempt != Attempt::first, out) : TrimOrder::Verdict::start;
+  // Another node's trim waits for the replay, so the keeper's writes cannot wait for that trim.
+  const bool before_replay = keeper && keeper->replay_due && !r.is_trim();
+  const auto order = r.is_change() && !before_replay ? order_with_trims(now, r, vdi, attempt != Attempt::first, out)
+                                                     : TrimOrder::Verdict::start;
   if (order == TrimOrder::Verdict::refuse) return finish(now, id, Status::stale, {}, out);
   const bool ends_flatten = r.kind == IoRequest::Kind::adopt && r.offset == 0 && r.payload.empty();
   if (order == TrimOrder::Verdict::wait || (ends_flatten && !all_have_passed(now, {vdi.vid, vdi.created_index}, out))) {
@@ -341,6 +354,7 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
     forwarded_[p.number] = id;
   }
   p.where = Pending::Where::forwarded;
+  p.away_in = 0;
   p.sent_to = owner;
   p.process = state_.member(owner)->incarnation;
   p.owner_index = since;
@@ -368,6 +382,8 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
   message.of_client = p.asker == 0 && !p.request.of_heir;  // release 0.2.0 denies clients every deleted snapshot
   message.of_heir = p.request.of_heir;
   message.watermark = p.request.watermark;
+  message.keeper = p.request.keeper;
+  message.replays = p.request.replays;
   message.fua = p.request.fua;
   message.keep_allocated = p.request.keep_allocated;
   message.op = static_cast<peer::GatewayRequest::Op>(p.request.kind);
@@ -390,11 +406,10 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
     out.messages.emplace_back(from, peer::GatewayReply{message.id, known->status, {}, message.shard});
   if (known->stage != Stage::to_begin) return;
   const std::uint64_t memory = memory_for(message);
-  if (memory > 0 && forwarded_bytes_ > 0 && forwarded_bytes_ + memory > limits_.forwarded_bytes) {
+  if (!forwarded_memory_.take(message.created_index, memory, [&] { return vdi && stalls_.may_stall(*vdi); })) {
     out.messages.emplace_back(from, peer::GatewayReply{message.id, Status::unavailable, {}, message.shard});
     return;
   }
-  forwarded_bytes_ += memory;
   known->stage = Stage::under_way;
   Pending pending;
   pending.memory = memory;
@@ -415,6 +430,8 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   pending.request.fua = message.fua;
   pending.request.of_heir = message.of_heir;
   pending.request.watermark = message.watermark;
+  pending.request.keeper = message.keeper;
+  pending.request.replays = message.replays && pending.request.is_change();
   const bool recall = pending.request.kind == IoRequest::Kind::recall;
   pending.request.origin = {recall ? message.gateway : from, message.origin};
   pending.request.keep_allocated = message.keep_allocated && pending.request.kind == IoRequest::Kind::zero;
@@ -433,10 +450,11 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
 
 void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, GatewayEffects& out) {
   Pending& p = *pending_.find(id);
-  const bool of_client = p.from == 0 ? p.asker == 0 : p.of_client;
+  const bool of_client = p.is_of_client();
   if (of_client && status == Status::ok && is_of_deleted_snapshot(state_, p.request)) status = Status::not_found;
   if (status == Status::ok) status = verify_sharing(state_, p.request, of_client, p.first_index);
   if (of_client && status == Status::damaged) status = Status::io_error;
+  if (status == Status::away && (p.from == 0 ? of_client : state_.level < keepers_level)) status = Status::io_error;
   if (status != Status::ok) payload.clear();
   if (p.asker != 0) {
     ancestor_answers_.push_back({p.asker, p.asking_volume, {p.ticket, status, std::move(payload)}});
@@ -449,7 +467,7 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
   }
   if (p.is_own_change()) open_changes_.close(p.request.created_index, p.request.origin.number);
   if (p.number != 0) forwarded_.erase(p.number);
-  forwarded_bytes_ -= p.memory;
+  forwarded_memory_.give_back(p.request.created_index, p.memory);
   waiting_.erase(id);
   pending_.erase(id);
 }
@@ -469,6 +487,7 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
     if (was_refused_under_old_lock(entry_for(state_, p), p)) p.again_at = next_tick_ = now;
     return;
   }
+  if (reply.status == Status::away && pause_for_absent(now, p)) return;
   // What is shorter or longer than asked for is no answer.
   const bool is_map = p.request.kind == IoRequest::Kind::map, is_owners = p.request.kind == IoRequest::Kind::owners,
              is_blocks = p.request.kind == IoRequest::Kind::blocks || p.request.kind == IoRequest::Kind::pages;
@@ -553,6 +572,17 @@ void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
   if (p) on_left_volume(*p);
   if (done.status != Status::stale) {
     SD_ASSERT(p, "a volume answers each request once");
+    const bool fails = done.status == Status::damaged || done.status == Status::io_error;
+    if (fails && p->is_of_client() && may_have_good_copy(p->request)) done.status = Status::away;
+    if (done.status == Status::ok && p->is_of_client() && predates_alarm(*p)) done.status = Status::behind;
+    p->interrupted = p->interrupted || done.status == Status::away;
+  }
+  if (done.status == Status::away && pause_for_absent(now, *p)) {
+    p->where = Pending::Where::waiting;
+    waiting_.insert(done.ticket);
+    return;
+  }
+  if (done.status != Status::stale) {
     const cluster::Vdi* vdi = !waiting_.empty() && p->request.is_change() ? entry_for(state_, *p) : nullptr;
     const bool under_old_lock = vdi && p->lock_index < vdi->lock.index;
     finish(now, done.ticket, done.status, std::move(done.payload), out);
@@ -611,14 +641,14 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const bool other_entry = moved || (describes_entry(p.request.kind) && current != vdi);
     if (!vdi || other_entry || vdi->owner_since != p.owner_index || !state_.is_up(p.sent_to, p.process))
       lost.push_back(id);
-    else if (was_refused_under_old_lock(current, p))
+    else if (p.away_in != 0 ? p.away_in != state_.epoch() : was_refused_under_old_lock(current, p))
       p.again_at = next_tick_ = now;
   }
   for (const std::uint64_t id : lost) {
     Pending& p = *pending_.find(id);
     // The same process may come back as the owner: it knows by the number what it has begun.
     if (!p.request.is_change()) forwarded_.erase(std::exchange(p.number, 0));
-    p.repeats = 0;
+    p.repeats = p.away_in = 0;
     p.where = Pending::Where::waiting;
     waiting_.insert(id);
   }
@@ -630,6 +660,8 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const auto* vdi = state_.find(entry.first);
     return !vdi || vdi->owner != self_;
   });
+  erase_some_if(settled_keepers_, next_checked_.settled_keeper,
+                [&](const auto& entry) { return !state_.keepers.contains(entry.first); });
   followed_ = state_.applied;
   route_waiting(now, out);
   collect(now, out);

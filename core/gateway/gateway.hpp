@@ -4,7 +4,7 @@
 //
 // Promises:
 // - Each request is answered once. It waits while the node holds no lease, while the disk has no owner, while its
-//   owner is away, and during a handover.
+//   owner is away, and during a handover. With IoRequest::waits, it also waits for absent replicas.
 // - An owner that has proposed a handover serves nothing of that VDI while the proposal can still commit.
 // - A forwarded write takes effect at most once at one owner, however often its message is repeated or delayed.
 // - Forwarded reads and writes hold only so much memory, or there is one alone; others are sent back, and come again.
@@ -24,6 +24,8 @@
 #include <set>
 #include <vector>
 
+#include "core/cluster/stalls.hpp"
+#include "core/gateway/forwarded_memory.hpp"
 #include "core/gateway/forwarder.hpp"
 #include "core/gateway/open_changes.hpp"
 #include "core/gateway/trim_order.hpp"
@@ -40,7 +42,7 @@ class Gateway final : private VdiJobs::Host {
   Gateway(Gateway&&) = delete;  // its jobs refer to it
 
   // done: ok, io_error, no_space, not_found (no such disk), invalid (outside the disk), locked (somebody else has
-  // attached it exclusively, or this client has lost it), unavailable (gave up).
+  // attached it exclusively, or this client has lost it), unavailable (gave up), behind (see gateway_keepers.cpp).
   void submit(Time now, std::uint64_t ticket, IoRequest&& request, GatewayEffects& out);
   // Whoever asked is gone. What has not been started is not started any more, and what was sent to an owner is not sent
   // again: the client may write the same place through another gateway.
@@ -108,7 +110,7 @@ class Gateway final : private VdiJobs::Host {
     NodeId from = 0;           // ... or the gateway that forwarded it
     ShardIndex from_shard = 0;
     std::uint64_t from_id = 0;
-    std::uint64_t memory = 0;  // its part of forwarded_bytes_
+    std::uint64_t memory = 0;  // its part of forwarded_memory_
     IoRequest request;
     Where where = Where::waiting;
     NodeId sent_to = 0;
@@ -128,10 +130,17 @@ class Gateway final : private VdiJobs::Host {
     Vid asker = 0;
     std::uint64_t asking_volume = 0;
     boost::container::flat_set<std::uint32_t> receipts;  // the objects to which the change is known to be applied
-    bool awaited = false;                                // by a trim
+    bool awaited = false;                                // by a trim, a recall or a change of another term
     bool waited_for_log = false;
+    std::uint64_t term = 0;  // the keeper's, when the change went to the volume
+    Epoch away_in = 0;       // it pauses until `again_at` in this epoch, because its data are away; 0: it does not
+    Time away_pause = 0;
 
     bool is_own_change() const { return from == 0 && request.is_change(); }
+    bool is_of_client() const { return from == 0 ? asker == 0 : of_client; }
+    bool is_running_change_of(std::uint64_t known_as) const {
+      return where == Where::volume && request.created_index == known_as && request.is_change();
+    }
   };
   struct Horizon {
     std::vector<NodeId> unheard;
@@ -166,11 +175,20 @@ class Gateway final : private VdiJobs::Host {
   void queue_for_reclaim(Vid hidden, IoDone&& done) override {
     ancestor_answers_.push_back({hidden, 0, std::move(done)});
   }
-  void serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, GatewayEffects& out);
+  void serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, const cluster::Keeper* keeper,
+                  GatewayEffects& out);
   bool is_ahead_of_log(const Pending& pending, const cluster::Vdi& vdi) const;
   bool is_of_other_process(const Pending& pending) const;
   bool is_assigned_here(const cluster::Vdi& vdi) const;
   bool reroute(Time now, GatewayEffects& out);
+  // gateway_keepers.cpp
+  static Status judge_keeper(Pending& pending, const cluster::Keeper& keeper);
+  bool awaits_other_term(Pending& pending, const cluster::Keeper& keeper);
+  bool awaits_kept_writes(const IoRequest& flush);
+  bool predates_alarm(const Pending& pending) const;
+  // gateway_absence.cpp
+  bool may_have_good_copy(const IoRequest& request) const;
+  bool pause_for_absent(Time now, Pending& pending);
   // gateway_volumes.cpp
   Volume& volume(Time now, Vid vid, GatewayEffects& out) override;
   Volumes::iterator end_volume(Volumes::iterator at);
@@ -216,17 +234,20 @@ class Gateway final : private VdiJobs::Host {
   const std::uint64_t first_number_;
   std::uint64_t next_number_ = first_number_;
   std::map<std::pair<NodeId, ShardIndex>, Forwarder> forwarders_;
-  std::uint64_t forwarded_bytes_ = 0;  // that their requests hold here
-  std::map<Vid, Time> asked_;          // ownership
+  ForwardedMemory forwarded_memory_{limits_.forwarded_bytes};
+  cluster::Stalls stalls_{state_, placement_};
+  std::map<Vid, Time> asked_;  // ownership
   // Of disks that were locked at some time: the lock before which no change is under way at this owner any more.
   std::map<Vid, std::uint64_t> settled_locks_;
+  // By Vdi::known_as: the Keeper::changed_at before whose term no change is in flight at this owner any more.
+  std::map<std::uint64_t, std::uint64_t> settled_keepers_;
   OpenChanges open_changes_;
   std::map<std::uint64_t, TrimOrder> trim_orders_;  // by Vdi::known_as; see trim_order()
   std::set<std::uint64_t> open_trim_orders_;        // includes those that are not quiet
   // See erase_some_if. An obsolete entry of these maps does no harm.
   struct {
     Vid settled_lock = 0, ended_volume = 0;
-    std::uint64_t trim_order = 0;
+    std::uint64_t trim_order = 0, settled_keeper = 0;
   } next_checked_;
   std::map<std::pair<Vid, std::uint64_t>, Horizon> horizons_;
   bool reroute_ = false;                     // a request that waits for one of those may be able to start

@@ -54,6 +54,7 @@ void Client::parse(ClientEffects& effects) {
 bool Client::step(ClientEffects& effects) {
   switch (state_) {
     case State::greeting: return on_greeting(effects);
+    case State::resume:
     case State::structured_reply:
     case State::set_meta_context:
     case State::go: return on_option_reply(effects);
@@ -77,13 +78,21 @@ bool Client::on_greeting(ClientEffects& effects) {
   BigEndianWriter out(scratch_);
   out.u32(flags & (handshake_flag::fixed_newstyle | handshake_flag::no_zeroes));
   output_.append_copy(scratch_);
-  if (options_.structured_replies) {
-    state_ = State::structured_reply;
-    send_option(Option::structured_reply, {});
-  } else {
-    send_go();
+  if (options_.resume.value_or(0) == 0) {
+    after_resume();
+    return true;
   }
+  state_ = State::resume;
+  std::string position;
+  BigEndianWriter(position).u64(*options_.resume);
+  send_option(Option::resume, position);
   return true;
+}
+
+void Client::after_resume() {
+  if (!options_.structured_replies) return send_go();
+  state_ = State::structured_reply;
+  send_option(Option::structured_reply, {});
 }
 
 void Client::send_option(Option option, std::string_view data) {
@@ -113,11 +122,13 @@ void Client::send_go() {
   BigEndianWriter out(data);
   out.string(options_.export_name);
   out.u16(static_cast<std::uint16_t>(options_.block_size + options_.identity + options_.keepalives +
-                                     options_.wait_for_space));
+                                     options_.wait_for_space + options_.position + options_.resume.has_value()));
   if (options_.block_size) out.u16(static_cast<std::uint16_t>(Info::block_size));
   if (options_.identity) out.u16(static_cast<std::uint16_t>(Info::identity));
   if (options_.keepalives) out.u16(static_cast<std::uint16_t>(Info::keepalives));
   if (options_.wait_for_space) out.u16(static_cast<std::uint16_t>(Info::wait_for_space));
+  if (options_.resume) out.u16(static_cast<std::uint16_t>(Info::resumes));
+  if (options_.position) out.u16(static_cast<std::uint16_t>(Info::position));
   send_option(Option::go, data);
 }
 
@@ -128,7 +139,8 @@ bool Client::on_option_reply(ClientEffects& effects) {
   const auto option = static_cast<Option>(in.u32());
   const auto type = static_cast<OptionReply>(in.u32());
   const auto length = in.u32();
-  const auto asked = state_ == State::structured_reply   ? Option::structured_reply
+  const auto asked = state_ == State::resume             ? Option::resume
+                     : state_ == State::structured_reply ? Option::structured_reply
                      : state_ == State::set_meta_context ? Option::set_meta_context
                                                          : Option::go;
   if (magic != option_reply_magic || option != asked) return fail("a reply to an option that was not sent", effects);
@@ -141,6 +153,10 @@ bool Client::on_option_reply(ClientEffects& effects) {
   const bool ack = type == OptionReply::ack;
   const bool refused = static_cast<std::uint32_t>(type) & 0x80000000u;
   switch (state_) {
+    case State::resume:
+      if (!ack) return fail("the server cannot tell whether unflushed writes were lost", effects);
+      after_resume();
+      return true;
     case State::structured_reply:
       if (!ack && !refused) return fail("an unexpected reply to STRUCTURED_REPLY", effects);
       served_.structured_replies = ack;
@@ -193,6 +209,8 @@ void Client::on_info(std::span<const std::byte> data) {
     served_.maximum_payload = in.u32();
   } else if (type == Info::identity && data.size() == 10) {
     served_.identity = in.u64();
+  } else if (type == Info::position && data.size() == 10) {
+    served_.position = in.u64();
   }
 }
 

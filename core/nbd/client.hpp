@@ -8,7 +8,7 @@
 //  - It does not trust the server: every length and count is bounded; content chunks must lie inside the request, may
 //    not overlap and must cover it; a reply to nothing, an unknown chunk or a wrong magic number fails the connection.
 //
-// States: greeting -> structured_reply -> set_meta_context -> go -> header <-> body of a reply -> failed.
+// States: greeting -> resume -> structured_reply -> set_meta_context -> go -> header <-> body of a reply -> failed.
 // Driven as a Session is: receive_buffer(), on_received, output(), on_sent.
 #pragma once
 #include <cstdint>
@@ -36,6 +36,9 @@ struct ClientOptions {
   bool identity = false;        // ask for ServedExport::identity
   bool keepalives = false;      // ask for ClientEffects::keepalive
   bool wait_for_space = false;  // see Info::wait_for_space
+  bool position = false;        // ask for ServedExport::position
+  // Set if the client has unflushed writes from an earlier connection: that one's position, or 0 if it had none.
+  std::optional<std::uint64_t> resume = {};
 };
 
 struct ServedExport {
@@ -47,6 +50,7 @@ struct ServedExport {
   bool structured_replies = false;
   bool block_status = false;
   std::uint64_t identity = 0;  // see ExportInfo::identity; 0: the server did not send one
+  std::uint64_t position = 0;  // likewise
 };
 
 struct Completion {
@@ -106,7 +110,8 @@ class Client {
  private:
   enum class State : std::uint8_t {
     greeting,
-    structured_reply,  // the answer to that option is awaited, likewise the next two
+    resume,  // the answer to that option is awaited, likewise the next three
+    structured_reply,
     set_meta_context,
     go,
     reply_header,  // a reply's header is awaited
@@ -136,6 +141,7 @@ class Client {
   bool on_option_reply(ClientEffects& effects);
   void on_info(std::span<const std::byte> data);
   void after_structured_reply();
+  void after_resume();
   void send_go();
   void send_option(Option option, std::string_view data);
   bool on_reply_header(ClientEffects& effects);

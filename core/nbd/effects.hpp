@@ -19,6 +19,7 @@ struct ExportInfo {
   bool multi_conn = true;       // the client may open more connections to it
   bool has_since = false;       // there is a snapshot of the tag that Effects::since named
   std::uint64_t identity = 0;   // stays with the VDI through renames and snapshots, and is never reused
+  std::uint64_t position = 0;   // for a later connection to resume from; 0: there is none
 };
 
 struct Request {

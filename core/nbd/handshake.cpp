@@ -9,6 +9,8 @@ namespace {
 
 // 0 for a type that this server does not know.
 constexpr std::uint32_t bit(Info info) {
+  if (info == Info::position) return 1u << 27;
+  if (info == Info::resumes) return 1u << 28;
   if (info == Info::wait_for_space) return 1u << 29;
   if (info == Info::keepalives) return 1u << 30;
   return info <= Info::block_size ? 1u << static_cast<std::uint32_t>(info) : info == Info::identity ? 1u << 31 : 0;
@@ -144,6 +146,14 @@ void Handshake::carry_out(Option option, std::span<const std::byte> data, Effect
     case Option::list_meta_context:
     case Option::set_meta_context: on_meta_context(data, effects); break;
     case Option::starttls: on_start_tls(data, effects); break;
+    case Option::resume:
+      if (data.size() != sizeof agreed_.position) {
+        refuse_option(OptionReply::error_invalid, "a position has 8 bytes");
+      } else {
+        agreed_.position = BigEndianReader(data).u64();
+        send_option_reply(OptionReply::ack, {});
+      }
+      break;
     default: refuse_option(OptionReply::error_unsupported, {}); break;
   }
 }
@@ -178,6 +188,7 @@ void Handshake::on_go(std::span<const std::byte> data, Effects& effects) {
     refuse_option(OptionReply::error_invalid, "malformed option data");
     return;
   }
+  agreed_.resumes = wanted_infos_ & bit(Info::resumes);
   ask_for_export(std::move(name), pending_option_ == Option::go, effects);
 }
 
@@ -303,6 +314,11 @@ void Handshake::answer_info(const ExportInfo& info) {
   if (wanted_infos_ & bit(Info::identity)) {
     begin(Info::identity);
     out.u64(info.identity);
+    send_option_reply(OptionReply::info, data);
+  }
+  if ((wanted_infos_ & bit(Info::position)) && info.position != 0) {
+    begin(Info::position);
+    out.u64(info.position);
     send_option_reply(OptionReply::info, data);
   }
   send_option_reply(OptionReply::ack, {});

@@ -67,6 +67,7 @@ enum class Option : std::uint32_t {
   list_meta_context = 9,
   set_meta_context = 10,
   extended_headers = 11,
+  resume = 0x5344,  // this server's extension: 64 bits, the Info::position of an earlier connection
 };
 
 enum class OptionReply : std::uint32_t {
@@ -87,6 +88,9 @@ enum class OptionReply : std::uint32_t {
 // `identity` is this server's extension, sent only on request: 64 bits, ExportInfo::identity.
 // `keepalives` is another: it has no reply, and asks for Chunk::keepalive.
 // `wait_for_space` has no reply either, and asks that requests wait instead of failing while the cluster is full.
+// `resumes` has no reply, and says that the client has unflushed writes from an earlier connection. If they were lost,
+// its requests fail. Without Option::resume they date from when its holder took the lock.
+// `position`: 64 bits, ExportInfo::position.
 enum class Info : std::uint16_t {
   export_ = 0,
   name = 1,
@@ -94,7 +98,9 @@ enum class Info : std::uint16_t {
   block_size = 3,
   identity = 0x5344,
   keepalives = 0x5345,
-  wait_for_space = 0x5346
+  wait_for_space = 0x5346,
+  resumes = 0x5347,
+  position = 0x5348
 };
 
 // The numbers are the wire's; `disconnect` never reaches a driver.

@@ -53,12 +53,15 @@ void ReconnectingClient::on_connected(Time now, bool connected, const std::strin
   state_ = State::negotiating;
   deadline_ = now + greeting_limit;
   heard_ = false;
-  client_.emplace(ClientOptions{.export_name = options_.export_name,
-                                .block_size = false,  // so that any byte may be written on its own
-                                .max_in_flight_requests = options_.max_in_flight_requests,
-                                .identity = true,
-                                .keepalives = true},
-                  pool_);
+  client_.emplace(
+      ClientOptions{.export_name = options_.export_name,
+                    .block_size = false,  // so that any byte may be written on its own
+                    .max_in_flight_requests = options_.max_in_flight_requests,
+                    .identity = true,
+                    .keepalives = true,
+                    .position = true,
+                    .resume = flushed_changes_ < answered_changes_ ? std::optional(served_.position) : std::nullopt},
+      pool_);
 }
 
 std::span<std::byte> ReconnectingClient::receive_buffer() {
@@ -133,6 +136,9 @@ void ReconnectingClient::finish(Time now, Completion&& done, ReconnectingEffects
     if (waiting.number > entry.number && --waiting.blockers == 0) ready_.push_back(other);
   });
   if (changes(entry.request)) --changes_;
+  if (changes(entry.request) && done.status == Status::ok) ++answered_changes_;
+  if (entry.request.command == Command::flush && done.status == Status::ok)
+    flushed_changes_ = std::max(flushed_changes_, entry.covers);
   fx.answers.push_back({.tag = entry.request.tag,
                         .status = done.status,
                         .data = std::move(done.data),
@@ -149,7 +155,7 @@ void ReconnectingClient::each_conflict(const Entry& entry, F&& f) {
 
 void ReconnectingClient::submit(Time now, DiskRequest request, ReconnectingEffects& fx) {
   SD_ASSERT(state_ != State::idle, "a disk is used after it was opened");
-  Entry entry{.request = std::move(request), .number = ++count_};
+  Entry entry{.request = std::move(request), .number = ++count_, .covers = answered_changes_};
   const bool has_payload = entry.request.command == Command::read || entry.request.command == Command::write;
   const Status refused = state_ == State::ended                                          ? Status::unavailable
                          : has_payload && entry.request.length > limits::max_nbd_payload ? Status::invalid

@@ -7,7 +7,8 @@
 //  - Requests that overlap, of which one changes the disk, take effect in the order in which they were made: the later
 //    one is sent when the earlier one is answered. So a repeated write never undoes a later write of this client, and a
 //    read shows all that was asked for before it.
-//  - A flush covers what was answered before it was made, also by other gateways: they serve the same disk.
+//  - A flush covers what was answered before it was made, also by other gateways: they serve the same disk. If
+//    such writes were lost in a power failure, all further requests fail.
 //  - All requests go to one VDI. Every handshake checks its identity; if the name has passed to another VDI, the client
 //    ends with Status::not_found and sends nothing. Gateways of older releases send no identity, and are trusted.
 //
@@ -15,8 +16,7 @@
 //  - Of a write whose connection ended, a first copy may still be on its way from the former gateway to the disk's
 //    owner. It can arrive after the write was repeated and answered, until the disk has its next owner. That is so for
 //    every NBD client that reconnects, QEMU too.
-//  - What was answered and not flushed is lost if all nodes lose their power, and a client that reconnects does not
-//    notice. Whoever has to, sets `reconnect` to false, and begins anew after Status::unavailable.
+//  - Below keepers_level, it does not notice that unflushed writes were lost.
 //
 // How to drive it: each call may add effects; carry them out, then send what output() holds. The calls about a stream
 // mean the one that was dialled last. A stream that is to be closed may first send the rest of output(), if there is
@@ -123,6 +123,7 @@ class ReconnectingClient {
     DiskRequest request;
     std::uint64_t number = 0;    // counts all requests
     std::uint32_t blockers = 0;  // earlier requests that have to be answered first
+    std::uint64_t covers = 0;    // of a flush: so many answered changes
   };
   struct Sent {
     std::uint64_t handle = 0;  // the connection's
@@ -157,6 +158,7 @@ class ReconnectingClient {
   std::vector<Sent> sent_;           // in the order of sending
   std::uint64_t count_ = 0;
   std::size_t changes_ = 0;  // entries that change the disk
+  std::uint64_t answered_changes_ = 0, flushed_changes_ = 0;
 
   std::size_t gateway_ = 0;
   std::size_t failures_ = 0;  // of connections, since a request was last answered

@@ -17,6 +17,8 @@ struct Agreement {
   bool block_size_told = false;
   bool keepalives = false;
   bool waits_for_space = false;
+  bool resumes = false;
+  std::uint64_t position = 0;                                                 // from which; 0: unknown
   bool tells_allocation = false, tells_changes = false, tells_depth = false;  // of blocks
 
   unsigned contexts() const { return unsigned{tells_allocation} + unsigned{tells_changes} + unsigned{tells_depth}; }

@@ -133,6 +133,7 @@ class Session {
   bool in_transmission() const { return state_ >= State::request && state_ <= State::disconnecting; }
   bool disconnecting() const { return state_ == State::disconnecting; }
   bool waits_for_space() const { return handshake_.agreement().waits_for_space; }
+  const Agreement& agreement() const { return handshake_.agreement(); }
   bool closed() const { return state_ == State::closed; }
   bool is_in_flight(std::uint64_t id) const { return slots_.find(id) != nullptr; }
   std::size_t in_flight_bytes() const { return in_flight_bytes_; }  // ... and what they may hold

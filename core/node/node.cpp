@@ -265,7 +265,7 @@ void Node::Impl::advance_stop(Time now) {
   if (phase == Phase::leaving && due.leave != never) {
     // Leaving ends the unnamed locks that are not reserved by then, and hides which holders disconnected in order.
     if (!quits_serving && now < due.leave && control.is_member() &&
-        (!vdis.locks.settled() || !workers.may_leave() || awaits_scrub_mark()))
+        (!vdis.may_leave() || !workers.may_leave() || awaits_scrub_mark()))
       return;
     // Its VDIs get new owners without a wait for its lease.
     quits_serving = true;

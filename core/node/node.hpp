@@ -82,6 +82,8 @@ struct NodeLimits {
   std::uint32_t idle_ms = 5000;              // after its last request, the machines of a VDI end ...
   std::uint32_t attached_idle_ms = 600'000;  // ... or so much later if it has clients or a read cache
   std::size_t snapshot_entries = 2048;       // of the VDI table are encoded in one step
+  std::uint64_t kept_kb = 128u << 10;        // see keeper::Limits
+  std::uint32_t kept_ms = 5000, shared_ms = 30'000;
 
   static void fields(auto& l, auto&& f) {
     f("known_objects", l.known_objects);
@@ -98,6 +100,9 @@ struct NodeLimits {
     f("snapshot_threshold", l.snapshot_threshold);
     f("pending_updates", l.pending_updates);
     f("forwarded_kb", l.forwarded_kb);
+    f("kept_kb", l.kept_kb);
+    f("kept_ms", l.kept_ms);
+    f("shared_ms", l.shared_ms);
   }
 };
 
@@ -126,7 +131,7 @@ struct NodeOptions {
   bool rebuild_directory = false;  // if it holds no node, take the identity from the labels of `disks`
   ShardIndex shards = 1;           // that serve VDIs and drives, at most max_shards
   ShardIndex first_shard = 0;      // gets the first VDI
-  // At most so many more shards run only stores: the file stores of data drives, or all stores if `shards` is 1.
+  // At most so many more shards run only stores, if `shards` is 1.
   std::uint8_t store_loops = 0;
   Endpoint address;  // advertised client endpoint; the peer port is one above
   // Where this node takes datagrams; port 0: nowhere. With nodes that do so too it speaks about objects on sessions
@@ -171,6 +176,7 @@ struct NodeOptions {
   vhost::SocketDirectory* vhost_sockets = nullptr;  // outlives the node; null: no vhost-user
   std::uint32_t nbd_preferred_block = 4096;
   Time nbd_patience = 0;                // requests that take longer fail; 0: never
+  Time vhost_timeout = 0;               // likewise
   std::uint64_t scrub_rate = 8u << 20;  // at least so many bytes per second; 0: no scrub
   Time scrub_every = 0;                 // from the beginning of one pass to that of the next; 0: as the log says
   // From this many objects on, recovery does not read the metadata of each: a store keeps a version table, and below
@@ -182,7 +188,7 @@ struct NodeOptions {
   Time follow_delay = seconds(10);
   bool fair_shares = true;       // this node's clients with deep queues yield to quiet ones
   Time trim_delay = seconds(2);  // an emptied object is removed between one and two such periods after its last trim
-  // Drawn anew each time that the machine starts, and the same for all processes until it does.
+  // Changes whenever this process may lack writes that the one before it acknowledged (runtime/node/boot_mark.hpp).
   std::uint64_t boot = 0;
   Security security;
   LogLine::Level log_level = LogLine::Level::info;  // until a client says otherwise: see Node::log_level

@@ -97,6 +97,9 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
       return node_.control.force_new_configuration(node_.now_, node_.rng);
     }
     bool is_current(Time since) override;
+    std::uint64_t write_position(const cluster::Vdi& vdi) const override {
+      return node_.vdis.write_position(vdi.known_as);
+    }
 
     front::ClientFront clients;
   };

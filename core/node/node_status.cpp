@@ -119,7 +119,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
 
 void Node::Impl::report_storage_loss(Time now) {
   const cluster::State& cluster = control.state();
-  if (!control.is_member() || cluster.level < cluster::storage_loss_level || now < due.loss_report) return;
+  if (!control.is_member() || cluster.level < storage_loss_level || now < due.loss_report) return;
   cluster::StorageLoss loss{store->missing_since(), store->lost_writes()};
   const auto recorded = cluster.storage_losses.find(identity.id());
   const bool is_recorded = recorded != cluster.storage_losses.end();

@@ -425,6 +425,8 @@ struct GatewayRequest {
   bool of_client = false;       // and not of a disk that shares something with this one
   bool of_heir = false;         // see IoRequest
   std::uint64_t watermark = 0;  // likewise
+  std::uint64_t keeper = 0;     // likewise
+  bool replays = false;         // likewise
   ShardIndex shard = 0;         // each shard numbers its own requests
   Payload payload;
 
@@ -436,6 +438,7 @@ struct GatewayRequest {
     if (f.level >= heirs_level) f(m.of_client);
     if (f.level >= layers_level) f(m.of_heir);
     if (f.level >= retries_level) f(m.watermark);
+    if (f.level >= keepers_level) f(m.keeper, m.replays);
     shard_field(m.shard, f);
     f.demand((m.op != Op::read && m.op != Op::write) || m.length <= limits::max_nbd_payload);
   }
@@ -448,7 +451,7 @@ struct GatewayReply {
 
   static void fields(auto& m, auto& f) {
     f(m.id);
-    f.choice(m.status, last_status);
+    f.choice(m.status, f.level >= keepers_level ? Status::away : last_status);
     shard_field(m.shard, f);
   }
 };

@@ -139,13 +139,14 @@ bool Survey::is_covered(Time now, const Part& part) {
   for (const cluster::Vdi* each : only ? std::vector{only} : state_.kinds())
     if (each->pool == pool_)
       replicas = std::min<std::size_t>({replicas, each->copies, each->redundancy(Oid::inode(0)).size()});
+  const bool waited = now - began_ >= replication::absence_patience || cluster::has_outwaited(state_);
   const auto history = placement_.history(state_, part.range);
   for (std::size_t i = 0; i + 1 < history.size() && !SD_BUG(survey_without_coverage); ++i) {
     if (only && history[i + 1].record.log_index <= only->created_index) continue;
     const auto [at, is_new] = covered_.try_emplace({history[i].record.epoch, replicas});
     if (is_new)
       at->second = replication::covers_every_placement(state_, history[i], replied_, replicas,
-                                                       now - began_ >= replication::absence_patience);
+                                                       waited && !cluster::needs_outwait(state_));
     if (!at->second) return false;
   }
   return true;

@@ -135,8 +135,7 @@ class OpOwner {
   ~OpOwner() = default;
 };
 
-// How long a generation waits for members that are away and may hold what those that restarted have lost.
-inline constexpr Time absence_patience = seconds(30);
+inline constexpr Time absence_patience = limits::absence_timeout;
 
 struct Limits {
   std::size_t objects = 1024;                  // kept in full; beyond it idle ones go to IdleObjects
@@ -205,6 +204,14 @@ struct Context {
     return code ? state.level >= coded_blocks_level && !state.find(vid)->whole_pieces : state.level >= own_blocks_level;
   }
   bool is_up(NodeId member) const { return state.is_up(member); }
+  // Requests for data that are away are returned from now on.
+  bool has_waited() const { return now - generation_since >= absence_patience || cluster::has_outwaited(state); }
+  // Restarted replicas suffice, although absent ones may have unflushed writes that these have lost.
+  bool gives_up_unflushed() const {
+    if (!has_waited()) return false;
+    if (std::exchange(outwait_seen_at, state.applied) != state.applied) needs_outwait = cluster::needs_outwait(state);
+    return !needs_outwait;
+  }
   bool is_below_watermark(const Origin& origin) const {
     const auto at = watermarks.find(origin.gateway);
     return at != watermarks.end() && origin.number < at->second;
@@ -238,6 +245,8 @@ struct Context {
   std::vector<NodeId> told_without_room;  // in this generation, ordered
   boost::container::flat_map<NodeId, std::uint64_t> watermarks;  // by gateway; see IoRequest
   mutable Slice zero_block;
+  mutable bool needs_outwait = false;  // as of this log index:
+  mutable std::uint64_t outwait_seen_at = 0;
   // Of the input being handled:
   Time now = 0;
   std::vector<std::pair<NodeId, peer::ObjectRequest>>* requests = nullptr;

@@ -110,7 +110,7 @@ void IndexRebuild::add_unlisted() {
   question.periods = periods_of(context_.state, context_.placement, oid(), question.redundancy.size());
   question.acting = question.places = question.periods.back().acting;
   question.created_index = context_.state.find(context_.vid)->created_index;
-  question.patience_over = context_.now - context_.generation_since >= absence_patience;
+  question.patience_over = context_.gives_up_unflushed();
   for (const auto& [node, blind] : blind_through_)
     if (std::ranges::any_of(question.periods, [&](const Period& p) { return member_set::contains(p.acting, node); }))
       question.answers.push_back({node, {}, blind != 0, 0, {}, blind});

@@ -14,7 +14,6 @@ namespace {
 
 constexpr std::size_t trimmed_at_once = 64;
 constexpr Time retry_after = milliseconds(200);
-constexpr Time patience = seconds(30);  // with an object all of whose members are down
 
 // Each by its place in the object's share, so that one that is down keeps its own.
 std::vector<std::uint8_t> strips_of_new(const Context& context, const Object& object) {
@@ -148,6 +147,9 @@ bool ObjectLog::needs_dropped_records(const Object& object, const Op& op) const 
   if (op.kind == Op::Kind::read || op.kind == Op::Kind::verify || op.kind == Op::Kind::peer) return false;
   if (SD_BUG(retry_at_idle_object)) return false;
   if (object.records_dropped && op.origin != Origin{}) return true;
+  // A change that was returned for an absent object may have reached this one since its last peering.
+  if (object.round_used && op.origin != Origin{} && op.attempt == Attempt::any && !SD_BUG(repeat_returned_write))
+    return true;
   if (!object.held_dropped) return false;
   if (is_exact(op)) return op.origin != Origin{} && op.attempt != Attempt::first;
   return earlier_.needs_held(context_.now, object.oid, op.origin, op.attempt);
@@ -394,7 +396,7 @@ void ObjectLog::peer(Object& object) {
   if (object.acting.size() < object.redundancy.data) {
     // Too many of its members are down, and others have yet to take their place.
     postpone(object);
-    if (context_.now - context_.generation_since >= patience) fail_waiting(object, Status::io_error);
+    if (context_.has_waited()) fail_waiting(object, Status::away);
     return;
   }
   if (object.round_used && object.round + 1 >= 1u << Version::round_bits) {

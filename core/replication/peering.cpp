@@ -159,7 +159,7 @@ Question Peering::question() const {
   question.bad_sources = object_.doubts.bad_sources;
   question.self = context_.self;
   question.created_index = context_.state.find(context_.vid)->created_index;
-  question.patience_over = context_.now - context_.generation_since >= absence_patience;
+  question.patience_over = context_.gives_up_unflushed();
   return question;
 }
 
@@ -302,12 +302,24 @@ Next Peering::on_pulled() {
   return may_exclude_ ? on_no_space() : serve_reads_only();
 }
 
-// Until one of them is back, but not for ever: somebody should know.
+// A node of the object is down, or waits for a lost drive or for its operator. The cluster check names those.
+static bool is_awaited(const Context& context, const Object& object) {
+  for (const cluster::Placement::Period& period : context.placement.history(context.state, object.oid))
+    for (const NodeId id : period.ring.locate(object.oid, object.redundancy.size())) {
+      const auto then = std::ranges::find(period.record.members, id, &cluster::RingMember::id);
+      const cluster::Presence presence = cluster::presence_of(context.state, period.record, *then);
+      if (presence == cluster::Presence::down || presence == cluster::Presence::blind) return true;
+    }
+  return false;
+}
+
+// Requests are returned after a while. They fail for good if nothing is expected back.
 Next Peering::wait_for_members(const char* why) {
   if (!std::exchange(object_.doubts.waits, true)) context_.notice("object " + to_string(object_.oid) + why);
-  const bool patience_over = context_.now - context_.generation_since >= absence_patience;
+  const bool patience_over = context_.has_waited();
   SD_SOMETIMES(patience_over && !object_.waiting.empty(), peering_fails_waiting);
-  return patience_over ? Next{Next::Kind::fail, Status::io_error} : Next{Next::Kind::again};
+  if (!patience_over) return {Next::Kind::again};
+  return {Next::Kind::fail, rebuild_ || is_awaited(context_, object_) ? Status::away : Status::io_error};
 }
 
 // --- One version of all strips

@@ -18,9 +18,6 @@
 
 namespace sd::replication {
 
-// A `space` request with `trims` asks for half of the reserve, and a selection to adopt can allow using it.
-inline constexpr Level reserve_moves_level = 6;
-
 // Of one object that is ready.
 class Room {
  public:

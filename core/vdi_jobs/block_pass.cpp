@@ -229,7 +229,7 @@ void BlockPass::next_window() {
 }
 
 void BlockPass::give_up_window(Status status) {
-  if (status == Status::io_error && window_.size() > 1) {
+  if ((status == Status::io_error || status == Status::away) && window_.size() > 1) {
     singly_until_ = std::uint64_t{first_} + window_.size();
     for (std::uint32_t i = 0; i < window_.size(); ++i)
       if (window_[i].listed) listed_.emplace(first_ + i, window_[i].has_base);
@@ -380,7 +380,7 @@ Layer BlockPass::selection(std::uint32_t index, const Object& object) const {
   const cluster::Vdi& heir = *find(path_.back());
   if (state_.level >= coded_blocks_level && !heir.whole_pieces) wanted.held = blocks_in_split_rows(index, object);
   // The reserve of another pool would not get the space back.
-  if (heir.pool == entry().pool && state_.level >= replication::reserve_moves_level) wanted.next = vid_;
+  if (heir.pool == entry().pool && state_.level >= reserve_moves_level) wanted.next = vid_;
   return wanted;
 }
 

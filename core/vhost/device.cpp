@@ -38,6 +38,7 @@ Result<> Device::set_inflight(Inflight inflight) {
   for (std::uint32_t index = 0; index < inflight.queues(); ++index)
     replaying_[index] = inflight.queue(index).has_requests();
   inflight_ = std::move(inflight);
+  requests_.unflushed().record_in(*inflight_);
   return {};
 }
 
@@ -57,6 +58,7 @@ void Device::update(Queue& queue, bool may_return) {
   } else {
     queue.ring.emplace(memory_, *rings, inflight_ ? inflight_->queue(queue.index) : InflightQueue(),
                        (features_ & feature::event_index) != 0);
+    if (queue.ring->take_unflushed_mark()) requests_.unflushed().on_unknown_writes();
     // An earlier process may have died between a completion and its interrupt.
     if (!SD_BUG(vhost_lost_interrupt)) queue.interrupt();
   }
@@ -85,12 +87,16 @@ bool Device::drain(bool to_stop) {
     return owes_request(*each) || (each->usable() && each->ring->replays() && !SD_BUG(vhost_stop_before_replay));
   };
   draining_ = !idle() || std::ranges::any_of(polled_, has_more);
+  if (!draining_ && to_stop && !SD_BUG(vhost_stop_without_flush))
+    draining_ = running_ ? requests_.flush_before_stop() : requests_.unflushed().position() != 0 && !policy_.reject;
   stopping_ = draining_ && to_stop;
   return !draining_;
 }
 
 void Device::stop(Queue& queue) {
   if (queue.mapped) queue.ring->want_kicks(true);
+  if (queue.mapped && requests_.unflushed().position() != 0 && !SD_BUG(vhost_stop_without_flush))
+    queue.ring->mark_unflushed();
   if (queue.ring) queue.base = queue.ring->base();
   queue.ring.reset();
   queue.kick.reset();
@@ -172,6 +178,13 @@ void Device::unblock() {
 void Device::on_done(std::uint32_t id, Status status, const Payload& data) {
   requests_.on_done(id, status, data);
   unblock();
+}
+
+bool Device::time_out(std::uint64_t seconds) {
+  if (!requests_.age(seconds)) return false;
+  requests_.fail_all();
+  unblock();
+  return true;
 }
 
 void Device::retry() {

@@ -35,6 +35,9 @@ class Device {
   void on_kick(std::uint32_t index);
   void on_done(std::uint32_t id, Status status, const Payload& data);
   void retry();  // the writes that wait for free space
+  // Call it once a second. True if a request has taken too long: all in flight have failed then, and their results
+  // must not reach `on_done`.
+  bool time_out(std::uint64_t seconds);
   bool has_work() const;
   void poll();
   // Turns kicks on again. False: there is work, so keep polling.

@@ -1,7 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/vhost/fake_node.hpp"
 
 namespace sd::vhost {
@@ -142,6 +142,67 @@ TEST(VhostDevice, KeepsOverlappingWritesInOrder) { EXPECT_TRUE(keeps_overlapping
 TEST(VhostDevice, ReplaysBeforeItStops) { EXPECT_TRUE(replays_before_it_stops()); }
 TEST(VhostDevice, EmptiesItsQueuesBeforeItStops) { EXPECT_TRUE(empties_its_queues_before_it_stops()); }
 TEST(VhostDevice, LogsWhatItWrites) { EXPECT_TRUE(logs_what_it_writes()); }
+
+// IoRequest::writes_since of the guest's next read.
+std::uint64_t position_of(Rig& r) {
+  r.request({BlockHeader::read}, {}, 512);
+  const std::uint64_t position = r.node->submitted.back().io.writes_since;
+  r.node->complete(r.node->submitted.size() - 1);
+  return position;
+}
+
+void write_at_position(Rig& r, std::uint64_t position) {
+  r.node->position = position;
+  r.write(0);
+  r.node->complete(0);
+}
+
+TEST(VhostDevice, TheNextProcessKnowsOfUnflushedWrites) {
+  expect_only_bug_breaks(SimBug::reconnect_forgets_writes, [] {
+    Rig r;
+    write_at_position(r, 40);
+    r.crash();
+    const bool knows = position_of(r) == 40;
+    r.request({BlockHeader::flush});
+    r.node->complete(0);
+    r.crash();
+    return knows && position_of(r) == 0;
+  });
+}
+
+std::uint64_t position_after_migration(Status flush) {
+  Rig r;
+  write_at_position(r, 40);
+  r.guest.begin_logging(r.node->link);
+  r.node->run();
+  r.guest.copy_memory();
+  r.guest.stop(r.node->link);
+  r.node->run();
+  while (!r.node->submitted.empty()) r.node->complete(0, flush);
+  EXPECT_TRUE(r.guest.stopped(r.node->link) && r.guest.switch_over());
+  r.connect();
+  return position_of(r);
+}
+
+TEST(VhostDevice, AStopWaitsUntilItCanFlush) {
+  Rig r;
+  write_at_position(r, 40);
+  r.crash(false, false);
+  r.guest.stop(r.node->link);
+  r.node->run();
+  EXPECT_FALSE(r.guest.stopped(r.node->link));
+  EXPECT_FALSE(r.node->device.has_work());
+  r.node->device.set_running(true);
+  r.node->run();
+  r.node->complete(0);
+  EXPECT_TRUE(r.guest.stopped(r.node->link));
+}
+
+TEST(VhostDevice, AMigrationHidesNoLostWrites) {
+  EXPECT_EQ(position_after_migration(Status::ok), 0u);
+  expect_only_bug_breaks(SimBug::vhost_stop_without_flush,
+                         [] { return position_after_migration(Status::lost_writes) != 0; });
+}
 
 TEST(VhostDevice, SleepsWhileAStopWaitsForAReplay) {
   Rig r;

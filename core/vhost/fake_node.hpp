@@ -17,6 +17,7 @@ struct FakeNode final : Backend {
   }
   void submit(std::uint32_t id, IoRequest&& io) override { submitted.push_back({id, std::move(io)}); }
   void report(std::string text) override { problem = std::move(text); }
+  std::uint64_t write_position() const override { return position; }
 
   // Handles messages and kicks until it could sleep.
   void run() {
@@ -53,6 +54,7 @@ struct FakeNode final : Backend {
   Result<> result;
   std::vector<Submitted> submitted;
   std::string problem;
+  std::uint64_t position = 0;
 };
 
 }  // namespace sd::vhost

@@ -86,6 +86,10 @@ InflightQueue Inflight::queue(std::uint32_t index) const {
   return {part(index), area_.queue_size, has_overflow ? part(0) + overflow_offset(area_, index) : nullptr};
 }
 
+std::uint64_t Inflight::position() const { return load<std::uint64_t>(part(0)); }
+
+void Inflight::set_position(std::uint64_t position) { store(part(0), position); }
+
 bool Inflight::claim(std::uint64_t identity) {
   std::byte* const owner = part(area_.queues);
   if (load<std::uint64_t>(owner) == 0) store(owner, identity);

@@ -52,6 +52,10 @@ class Inflight {
 
   // Binds a new record to a VDI. False: it belongs to another one.
   bool claim(std::uint64_t identity);
+  // IoRequest::writes_since of the guest while it has unflushed writes; otherwise 0. It takes the place of the first
+  // queue's unused feature bits.
+  std::uint64_t position() const;
+  void set_position(std::uint64_t position);
   std::uint32_t queues() const { return area_.queues; }
   bool fits(std::uint32_t index, std::uint32_t size) const { return index < queues() && size <= queue(index).size(); }
   InflightQueue queue(std::uint32_t index) const;

@@ -118,6 +118,7 @@ struct UsedElement {
 // Offsets in the available and the used ring. The event index follows the entries.
 inline constexpr std::size_t ring_flags = 0, ring_index = 2, ring_entries = 4;
 inline constexpr std::uint16_t ring_no_notify = 1;
+inline constexpr std::uint16_t ring_unflushed = 0x8000;  // not in the specification: see Virtqueue::mark_unflushed
 
 // Whether an index that moved from `before` to `after` has passed the other side's event index.
 constexpr bool passes_event(std::uint16_t event, std::uint16_t before, std::uint16_t after) {

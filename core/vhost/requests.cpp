@@ -44,6 +44,8 @@ std::expected<bool, std::string_view> Requests::start(Queue& queue) {
   free_.pop_back();
   request.queue = &queue;
   request.done = 0;
+  request.age = 0;
+  request.mark = unflushed_.mark(!changes_.empty());
   held_ += request.memory();
   if (request.command.changes_data()) changes_.push_back({command->offset, command->offset + command->length, id});
   if (!command)
@@ -84,10 +86,29 @@ void Requests::submit(std::uint32_t id) {
     request.chain.readable.read(sizeof(BlockHeader) + request.done, {data.mutable_data(), data.size()});
   }
   if (policy_.reject || link_.memory_lost()) return finish(id, BlockStatus::io_error);
+  if (io.is_change()) unflushed_.on_change(io.fua, [this] { return backend_.write_position(); });
+  io.writes_since = unflushed_.position();
+  io.waits = true;
   backend_.submit(id, std::move(io));
 }
 
+bool Requests::flush_before_stop() {
+  if (unflushed_.position() == 0 || policy_.reject || std::exchange(own_flush_failed_, false)) return false;
+  IoRequest flush;
+  flush.kind = IoRequest::Kind::flush;
+  flush.writes_since = unflushed_.position();
+  own_flush_ = unflushed_.mark(false);
+  backend_.submit(own_flush_id, std::move(flush));
+  return true;
+}
+
 void Requests::on_done(std::uint32_t id, Status status, const Payload& data) {
+  if (id == own_flush_id) {
+    if (status == Status::ok) unflushed_.on_flushed(*own_flush_);
+    own_flush_failed_ = status != Status::ok;
+    own_flush_.reset();
+    return;
+  }
   Request& request = slots_[id];
   if (status == Status::no_space) {
     waiting_.push_back(id);
@@ -106,6 +127,7 @@ void Requests::on_done(std::uint32_t id, Status status, const Payload& data) {
       at += slice.size();
     }
   }
+  if (request.command.kind == CommandKind::flush) unflushed_.on_flushed(request.mark);
   request.done += request.piece();
   if (request.done < request.command.length) return submit(id);
   finish(id, link_.memory_lost() ? BlockStatus::io_error : BlockStatus::ok, reads ? request.done : 0);
@@ -129,6 +151,19 @@ void Requests::retry() {
   for (const std::uint32_t id : std::exchange(waiting_, {})) submit(id);
 }
 
+bool Requests::age(std::uint64_t limit) {
+  bool overdue = false;
+  for (Request& request : slots_) overdue = (request.queue && ++request.age > limit) || overdue;
+  return overdue;
+}
+
+void Requests::fail_all() {
+  waiting_.clear();
+  if (own_flush_) on_done(own_flush_id, Status::unavailable, {});
+  for (std::uint32_t id = 0; id < slots_.size(); ++id)
+    if (slots_[id].queue) finish(id, BlockStatus::io_error);
+}
+
 bool Requests::fail_waiting() {
   if (waiting_.empty()) return false;
   for (const std::uint32_t id : std::exchange(waiting_, {})) finish(id, BlockStatus::io_error);
@@ -145,7 +180,8 @@ void Requests::check_invariants() const {
     changes += request.command.changes_data();
     ++used;
   }
-  SD_ASSERT(held == held_ && used == in_flight() && changes == changes_.size(), "vhost-user requests are counted");
+  SD_ASSERT(held == held_ && used == slots_.size() - free_.size() && changes == changes_.size(),
+            "vhost-user requests are counted");
 }
 
 }  // namespace sd::vhost

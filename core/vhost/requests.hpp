@@ -11,6 +11,7 @@
 
 #include "core/vhost/block_command.hpp"
 #include "core/vhost/queue.hpp"
+#include "core/vhost/unflushed.hpp"
 #include "core/volume/io.hpp"
 
 namespace sd::vhost {
@@ -20,7 +21,8 @@ class Backend {
  public:
   // The front names the VDI and the lock. It passes the result to Device::on_done.
   virtual void submit(std::uint32_t id, IoRequest&& io) = 0;
-  virtual void report(std::string problem) = 0;  // for the operator
+  virtual void report(std::string problem) = 0;               // for the operator
+  virtual std::uint64_t write_position() const { return 0; }  // see cluster::write_position
 
  protected:
   ~Backend() = default;
@@ -49,7 +51,16 @@ class Requests {
   void retry();
   bool fail_waiting();  // false if there are none
 
-  std::size_t in_flight() const { return slots_.size() - free_.size(); }
+  // Call it once a second. True if a request has been in flight for more than `limit` of these calls.
+  bool age(std::uint64_t limit);
+  // The caller must not pass on the results of the requests that it has been given.
+  void fail_all();
+  // The guest may go on at another node, which cannot tell if writes are lost that this one has acknowledged. False if
+  // there are none; otherwise a flush is in flight.
+  bool flush_before_stop();
+
+  Unflushed& unflushed() { return unflushed_; }
+  std::size_t in_flight() const { return slots_.size() - free_.size() + (own_flush_ ? 1 : 0); }
   void check_invariants() const;
 
  private:
@@ -58,6 +69,8 @@ class Requests {
     Chain chain;
     BlockCommand command;
     std::uint64_t done = 0;  // bytes
+    std::uint64_t age = 0;
+    Unflushed::Mark mark;  // of a flush
 
     std::uint64_t piece() const;
     std::uint64_t memory() const;
@@ -66,6 +79,8 @@ class Requests {
     std::uint64_t begin = 0, end = 0;
     std::uint32_t id = 0;
   };
+
+  static constexpr std::uint32_t own_flush_id = max_in_flight;
 
   bool may_start(const Request& request) const;
   void submit(std::uint32_t id);
@@ -82,6 +97,9 @@ class Requests {
   std::vector<std::uint32_t> free_, waiting_;
   std::vector<Change> changes_;
   std::uint64_t held_ = 0;
+  Unflushed unflushed_;
+  std::optional<Unflushed::Mark> own_flush_;
+  bool own_flush_failed_ = false;
 };
 
 }  // namespace sd::vhost

@@ -123,4 +123,12 @@ void Virtqueue::want_kicks(bool on) {
   if (on) std::atomic_thread_fence(std::memory_order_seq_cst);
 }
 
+void Virtqueue::mark_unflushed() { set_used(ring_flags, ring_unflushed); }
+
+bool Virtqueue::take_unflushed_mark() {
+  if ((load<std::uint16_t>(rings_.used + ring_flags) & ring_unflushed) == 0) return false;
+  set_used<std::uint16_t>(ring_flags, 0);
+  return true;
+}
+
 }  // namespace sd::vhost

@@ -43,6 +43,10 @@ class Virtqueue {
 
   // After enabling kicks, check `has_request` again.
   void want_kicks(bool on);
+  // A queue stops although the guest's writes could not be flushed. Only guest memory reaches the target of a
+  // migration, so the mark is a bit of the used ring's flags that drivers ignore.
+  void mark_unflushed();
+  bool take_unflushed_mark();
 
  private:
   std::uint16_t available_index() const;

@@ -44,6 +44,7 @@ class Costs {
     request.offset = offset;
     request.length = length;
     request.origin = {self, ++number_};
+    request.attempt = replication::Attempt::first;
     if (kind == IoRequest::Kind::write) request.payload.push_back(pool_.zeros(length));
     volume_->submit(now_, number_, std::move(request), out_);
     for (int rounds = 0; rounds < 100; ++rounds) {

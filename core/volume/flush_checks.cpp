@@ -36,7 +36,7 @@ bool FlushChecks::has_writes(const Period& period, NodeId member) const {
   const auto blind = blind_through_.find(member);
   if (!context_.takes_writes(member) || (blind != blind_through_.end() && blind->second >= period.record.log_index))
     return false;
-  return is_steady(period, member) || context_.now - context_.generation_since >= replication::absence_patience;
+  return is_steady(period, member) || context_.gives_up_unflushed();
 }
 
 std::span<const FlushChecks::Period> FlushChecks::periods_since(std::uint64_t generation) const {

@@ -72,6 +72,11 @@ struct IoRequest {
   std::uint64_t first_index = 0;
   // The origin's gateway will retry no change of this VDI with a lower number. 0: it was made below retries_level.
   std::uint64_t watermark = 0;
+  // See core/cluster/keepers.hpp. Of a change: the term in which its gateway keeps it; 0: none. Of a flush: the log
+  // index of the recall that it is for.
+  std::uint64_t keeper = 0;
+  // cluster::write_position from before the client's writes, on any connection. 0: it depends on none.
+  std::uint64_t writes_since = 0;
   replication::Attempt attempt = replication::Attempt::any;
   bool fua = false;  // durable before the reply. For `owners`: reply with nothing if the index object does not exist
   // The sender knows that the entry is a deleted snapshot, and is its child, is reclaiming space, or is looking for
@@ -79,10 +84,17 @@ struct IoRequest {
   bool of_heir = false;
   bool continues = false;  // a later piece of a request that its front has split: an IOPS limit does not count it
   bool on_credit = false;  // it passes the I/O limits, and its front pauses afterwards instead
+  bool waits = false;      // for absent replicas, instead of failing
+  bool replays = false;    // an acknowledged change, so it passes the VDI's lock
   Payload payload;         // of a write: `length` bytes
 
   bool is_change() const { return kind == Kind::write || kind == Kind::zero; }
   bool is_trim() const { return kind == Kind::zero && !keep_allocated; }
+  // It changes, shows or flushes what clients have written.
+  bool concerns_keeper() const {
+    return is_change() || kind == Kind::read || kind == Kind::flush || kind == Kind::map || kind == Kind::blocks ||
+           kind == Kind::owners;
+  }
   bool overlaps(std::uint64_t begin, std::uint64_t end) const { return begin < offset + length && offset < end; }
 };
 

@@ -155,7 +155,7 @@ void LayerRequests::adopt(std::uint64_t id, std::uint32_t index) {
   if (!index_.copies().add(index, wanted.present, index_.takes_blocks() ? wanted.held : Blocks{})) return;
   if (const auto substitute = Substitute::decode(waiting->payload.back()))
     index_.copies().offer(index, waiting->offset, *substitute);
-  if (wanted.next != 0 && context_.code && context_.state.level >= replication::reserve_moves_level)
+  if (wanted.next != 0 && context_.code && context_.state.level >= reserve_moves_level)
     index_.copies().allow_reserve(index);
   waiting->payload.clear();
 }

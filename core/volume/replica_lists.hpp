@@ -60,7 +60,7 @@ class ReplicaLists {
     bool sufficient = false;  // peering can decide if all of `asked` have one version
   };
 
-  bool patience_over() const { return context_.now - context_.generation_since >= replication::absence_patience; }
+  bool patience_over() const { return context_.gives_up_unflushed(); }
   void on_range_complete();
   const Replicas& replicas_of(Oid oid);
 

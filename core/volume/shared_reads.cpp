@@ -155,7 +155,7 @@ void SharedReads::read_runs(std::uint64_t id, std::uint32_t index, std::span<con
 // An error may concern only a block between the runs, so they are read one by one from then on.
 void SharedReads::on_span(const Ancestors::Question& question, Status status, const Payload& payload) {
   const std::vector<std::uint64_t> reads = *spans_.take(question.about);
-  if (status == Status::damaged || status == Status::io_error) {
+  if (status == Status::damaged || status == Status::io_error || status == Status::away) {
     if (damaged_spans_.size() == max_damaged_spans) damaged_spans_.clear();
     damaged_spans_.insert(context_.ops.find(reads.front())->cause.entry);
   }

@@ -179,6 +179,7 @@ class Volume final : private replication::OpOwner,
   void dispatch(replication::Op& op, NodeId from, peer::ObjectReply&& reply);
   void begin_generation(std::uint64_t generation, bool unbroken);
   bool rests() const;
+  bool has_alarm(const cluster::Vdi& vdi) const;
   void note_full(NodeId member, const peer::ObjectReply& reply);
   void repeat_operations();
   void settle();

@@ -39,6 +39,11 @@ void Volume::give_up() {
   check_.clear();
 }
 
+bool Volume::has_alarm(const cluster::Vdi& vdi) const {
+  const std::uint64_t known_as = vdi.frozen != 0 && (!vdi.sealed || vdi.unflushed) ? vdi.frozen_from : vdi.known_as;
+  return cluster::keeper_of(context_.state, known_as).alarm_at > context_.generation && !SD_BUG(remember_lost_entries);
+}
+
 // Most log entries do not concern the volume, and let it sleep.
 void Volume::on_state(Time now, VolumeEffects& out) {
   if (!owner_) return;
@@ -60,8 +65,8 @@ void Volume::on_state(Time now, VolumeEffects& out) {
   enter(now, out, [&] {
     if (generation == context_.generation) {
       if (floor_lowered) objects_.on_serving();
-    } else if (power_.on_generation() || state.forced_at > context_.generation) {
-      give_up();  // after a forced recovery the stored index may be older than the one in memory
+    } else if (power_.on_generation() || state.forced_at > context_.generation || has_alarm(*vdi)) {
+      give_up();  // the stored index may be older than the one in memory
     } else {
       begin_generation(generation, std::exchange(at_ranges_level_, state.level >= ranges_level) && !broken &&
                                        state.member(context_.self)->changed_at <= context_.generation);

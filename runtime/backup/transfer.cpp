@@ -186,7 +186,7 @@ void DiskWriter::zeros(std::uint64_t offset, std::uint64_t length) {
 
 void DiskWriter::finish() {
   for (; !asked_.empty(); asked_.pop_front()) asked_.front().get();
-  workers_.next().call_until_done(client::VdiFlush{disk_});
+  run_.flush(workers_.next());
 }
 
 }  // namespace sd::backup

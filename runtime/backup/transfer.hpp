@@ -14,6 +14,7 @@
 #include "core/base/runs.hpp"
 #include "runtime/backup/context.hpp"
 #include "runtime/backup/file_io.hpp"
+#include "runtime/backup/write_run.hpp"
 
 namespace sd::backup {
 
@@ -95,6 +96,7 @@ class DiskWriter {
 
   const std::string disk_;
   Workers workers_;
+  WriteRun run_{workers_.next(), disk_};
   std::deque<std::future<void>> asked_;
 };
 

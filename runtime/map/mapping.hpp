@@ -18,6 +18,7 @@ struct Mapping {
   std::string cluster_key{}, certificates{};  // absolute paths; may be empty
   std::uint64_t lock = 0;                     // client::VdiEntry::lock; 0 before the first connection
   std::uint32_t index = 0;                    // N of /dev/nbdN
+  std::uint64_t position = 0;                 // nbd::ServedExport::position; 0: no node has sent one
 
   // Kept up to date by the supervisor.
   std::string vdi{};                       // differs from `name` after a rename

@@ -12,7 +12,7 @@ namespace sd::map {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Mapping, name, cluster, identity, holder, read_only, socket,
                                                 cluster_key, certificates, lock, index, vdi, size, nodes, endpoint,
-                                                connections, failed, problem)
+                                                connections, failed, problem, position)
 
 namespace {
 

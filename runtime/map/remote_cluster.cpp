@@ -142,10 +142,16 @@ Outcome<UniqueFd> dial(const std::string& endpoint, const Mapping& mapping) {
 }
 
 // The kernel understands simple replies only.
-Outcome<nbd::ServedExport> negotiate(int fd, const std::string& export_name) {
+Outcome<nbd::ServedExport> negotiate(int fd, const Mapping& mapping) {
   BufferPool pool;
-  nbd::Client client(
-      {.export_name = export_name, .structured_replies = false, .identity = true, .wait_for_space = true}, pool);
+  const bool has_written = mapping.lock != 0 && !mapping.read_only;  // perhaps: only the kernel sees the requests
+  nbd::Client client({.export_name = mapping.export_name(),
+                      .structured_replies = false,
+                      .identity = true,
+                      .wait_for_space = true,
+                      .position = true,
+                      .resume = has_written ? std::optional(mapping.position) : std::nullopt},
+                     pool);
   nbd::ClientEffects effects;
   for (int timeout_s = reply_timeout_s; !effects.ready && !effects.failed; timeout_s = attach_timeout_s) {
     while (!client.output().empty()) {
@@ -213,7 +219,7 @@ Outcome<nbd::ServedExport> RemoteCluster::connect(const std::string& endpoint, c
   drop();
   const auto attach = [&](Outcome<UniqueFd> dialed) -> Outcome<nbd::ServedExport> {
     if (!dialed) return std::unexpected(dialed.error());
-    auto served = negotiate(dialed->get(), mapping.export_name());
+    auto served = negotiate(dialed->get(), mapping);
     if (served) socket_ = std::move(*dialed);
     return served;
   };

@@ -80,6 +80,7 @@ std::expected<nbd::ServedExport, ConnectError> connect_mapping(Cluster& cluster,
     const auto served = try_endpoint(cluster, mapping, before, endpoint);
     if (served) {
       mapping.endpoint = endpoint;
+      mapping.position = served->position;
       mapping.problem.clear();
       return *served;
     }

@@ -144,11 +144,11 @@ bool BootMark::store(Sync sync) {
   const std::string path = directory_ + "/.boot";
   OpenFile file;
   file.fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
-  bool stored = ::pwrite(file.fd, &mark, sizeof mark, 0) == sizeof mark;
+  bool stored = file.fd >= 0 && ::pwrite(file.fd, &mark, sizeof mark, 0) == sizeof mark;
   if (stored && sync == Sync::yes) {
     OpenFile parent;
     parent.fd = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    stored = ::fdatasync(file.fd) == 0 && ::fsync(parent.fd) == 0;
+    stored = parent.fd >= 0 && ::fdatasync(file.fd) == 0 && ::fsync(parent.fd) == 0;
   }
   if (!stored) ::unlink(path.c_str());
   return stored;

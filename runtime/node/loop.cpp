@@ -67,7 +67,8 @@ std::deque<BufferPool> make_pools(const LoopOptions& options, HugePages& pages) 
   const std::size_t limit = std::max<std::size_t>(options.memory, shard_memory);
   std::deque<BufferPool> pools;
   while (pools.size() < shards) {
-    pools.emplace_back((options.node.max_dirty_bytes + (32u << 20)) / shards, limit, block_source(pages));
+    pools.emplace_back((options.node.max_dirty_bytes + (options.node.limits.kept_kb << 9) + (32u << 20)) / shards,
+                       limit, block_source(pages));
     if (pools.size() > 1) pools.back().share_limit_with(pools.front());
   }
   return pools;

@@ -106,6 +106,8 @@ void WorkerThread::begin_stop() {
   own_->reactor_.wake();
 }
 
+WorkerThread::~WorkerThread() { stop(); }
+
 bool WorkerThread::stop() {
   begin_stop();
   if (thread_.joinable()) thread_.join();

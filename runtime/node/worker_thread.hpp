@@ -15,7 +15,7 @@ class WorkerThread {
   // The pool and the inboxes must outlive it. Throws std::system_error if its threads cannot be started.
   WorkerThread(const LoopOptions& options, ShardIndex index, BufferPool& pool, ShardInboxes& inboxes, const Log& log,
                std::optional<NodeDrives::Access> cache);
-  ~WorkerThread() { stop(); }
+  ~WorkerThread();
 
   // Before the message that opens the drive's store.
   void give(std::uint8_t number, NodeDrives::Access drive);

@@ -38,6 +38,8 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     if (!vdi.is_disk()) continue;
     std::uint64_t& newest = owner_indices_[vdi.name];
     newest = std::max(newest, vdi.owner_since);
+    if (const std::uint64_t lost = cluster::keeper_of(state, vdi.known_as).lost_through; lost > lost_through(vdi.name))
+      lost_through_[vdi.name] = lost;
   }
   scratch_.clear();
   state.encode(scratch_);
@@ -86,6 +88,11 @@ void Checkers::check_sidelined(const cluster::State& state) {
 std::uint64_t Checkers::owner_index(const std::string& disk) const {
   const auto at = owner_indices_.find(disk);
   return at == owner_indices_.end() ? 0 : at->second;
+}
+
+std::uint64_t Checkers::lost_through(const std::string& disk) const {
+  const auto at = lost_through_.find(disk);
+  return at == lost_through_.end() ? 0 : at->second;
 }
 
 std::uint64_t Checkers::oldest_index() const {
@@ -166,11 +173,13 @@ void Checkers::on_fatal(const NodeMachine& machine) {
   if (world_.evil && (world_.evil->about_log() || world_.evil->node() == machine.id() ||
                       (world_.evil->lies() && !machine.node()->status(machine.local_time()).has_lease)))
     return;
-  // A full disk is none: a full node starts, and runs.
-  if ((world_.config.faults & damaging_faults) == 0 && machine.disk.stats().injected_errors == 0 &&
-      machine.disk.oldest(world_.now) < machine.options().disk_patience * 9 / 10)  // by its own clock
+  // Neither a full drive nor a damaged block of a VDI stops a node. Below level 5 any failed drive may.
+  const DiskStats& stats = machine.disk.stats();
+  const bool at_old_level = machine.node()->state().level < ranges_level && world_.config.starts_below(ranges_level);
+  const bool hangs = machine.disk.oldest(world_.now) >= machine.options().disk_patience * 9 / 10;  // by its own clock
+  if (stats.metadata_damage == 0 && !hangs && !(at_old_level && stats.injected_errors > 0))
     world_.fail(Violation::Class::safety,
-                machine.name() + " gives up although its disk has no faults: " + machine.node()->fatal());
+                machine.name() + " exits although its own metadata are intact: " + machine.node()->fatal());
 }
 
 }  // namespace sd::sim

@@ -41,6 +41,8 @@ class Checkers {
   void check_write_path(const cluster::State& state);
   // The last log index, of those that any node has applied, at which a disk of that name got an owner; 0: none.
   std::uint64_t owner_index(const std::string& disk) const;
+  // Likewise the highest cluster::Keeper::lost_through.
+  std::uint64_t lost_through(const std::string& disk) const;
   // The least that a running node has applied of the log.
   std::uint64_t oldest_index() const;
 
@@ -63,7 +65,7 @@ class Checkers {
   std::vector<Seen> seen_;
   std::map<std::uint64_t, AtIndex> states_;         // by applied index
   std::map<std::uint64_t, std::uint32_t> leaders_;  // by term
-  std::map<std::string, std::uint64_t> owner_indices_;
+  std::map<std::string, std::uint64_t> owner_indices_, lost_through_;
   std::string scratch_;
 };
 

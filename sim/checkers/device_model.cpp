@@ -60,6 +60,7 @@ std::unique_ptr<DeviceModel> DeviceModel::begin_cut() const {
   auto cut = std::make_unique<DeviceModel>(*this);
   for (Op& op : cut->ops_)
     if (op.state == State::open) op.state = State::unknown;
+  cut->clients_.clear();
   return cut;
 }
 
@@ -80,13 +81,14 @@ SectorHistory& DeviceModel::history(std::uint64_t sector, std::map<std::uint64_t
   return result;
 }
 
-OpId DeviceModel::begin(Kind kind, std::uint64_t first, std::uint32_t count, bool fua) {
+OpId DeviceModel::begin(Kind kind, std::uint64_t first, std::uint32_t count, bool fua, ClientId client) {
   SD_ASSERT(first + count <= sectors_count_, "a guest stays inside its disk");
   const OpId id = static_cast<OpId>(ops_.size());
-  ops_.push_back({kind, State::open, fua, count, first, ++tick_});
+  ops_.push_back({kind, State::open, fua, count, first, ++tick_, client});
   if (kind == Kind::write || kind == Kind::zeros) {
     auto hint = sectors_.lower_bound(first);
-    for (std::uint32_t i = 0; i < count; ++i) history(first + i, hint).begin_write(id, kind == Kind::zeros, tick_);
+    for (std::uint32_t i = 0; i < count; ++i)
+      history(first + i, hint).begin_write(id, kind == Kind::zeros, tick_, client);
   }
   return id;
 }
@@ -145,17 +147,27 @@ bool DeviceModel::finish(OpId id) {
     op.losses = losses_;
     return true;
   }
-  // The answer survived on the wire, what it tells of perhaps not: it promises nothing now, but that the write happens
-  // no more.
+  // The answer survived on the wire, what it tells of perhaps not: it promises others nothing now, but that the write
+  // happens no more.
+  if (op.kind == Kind::write || op.kind == Kind::zeros) {
+    auto hint = sectors_.lower_bound(op.first);
+    for (std::uint32_t i = 0; i < op.count; ++i) history(op.first + i, hint).end_interrupted_write(id, tick_);
+  }
   fence_sectors(op, id);
   return false;
+}
+
+void DeviceModel::on_flushed(const Op& flush) {
+  flushed_before_ = std::max(flushed_before_, flush.invoked);
+  if (std::erase(exposed_, flush.client) == 0) return;
+  for (auto& [number, sector] : sectors_) sector.on_flushed(flush.client, flush.invoked, tick_);
 }
 
 void DeviceModel::end(OpId id, std::span<const std::byte> data) {
   if (!finish(id)) return;
   const Op& op = ops_[id];
   switch (op.kind) {
-    case Kind::flush: flushed_before_ = std::max(flushed_before_, op.invoked); break;
+    case Kind::flush: on_flushed(op); break;
     case Kind::read: check_read(id, data); break;
     case Kind::write:
     case Kind::zeros: {
@@ -218,14 +230,15 @@ bool DeviceModel::check_seen(OpId id, std::uint32_t at, Seen value,
   const std::uint64_t sector = op.first + at;
   ++checked_;
   if (!value) return false;
-  const auto verdict = history(sector, hint).read(*value, op.invoked, tick_);
+  const auto verdict = history(sector, hint).read(*value, op.invoked, tick_, op.client);
   if (verdict == SectorHistory::Verdict::ok) return true;
-  const bool durability = verdict == SectorHistory::Verdict::lost_durable;
+  const bool flushed = verdict == SectorHistory::Verdict::lost_durable;
+  const bool durability = flushed || verdict == SectorHistory::Verdict::lost_unseen;
   std::string what = std::string(to_string(verdict)) + "; it returned " +
                      (*value == 0 ? "zeros" : "the data of operation " + std::to_string(*value));
   if (*value != 0)
     what += " (" + describe(ops_[*value].kind) + " begun at event " + std::to_string(ops_[*value].invoked) + ")";
-  what += describe_lost(id, sector, durability);
+  what += describe_lost(id, sector, flushed);
   fail(durability ? Violation::Class::durability : Violation::Class::safety, id, sector, what);
   return false;
 }
@@ -313,7 +326,8 @@ void DeviceModel::fence_sectors(const Op& op, OpId id) {
 void DeviceModel::lose_power(bool all) {
   power_tick_ = ++tick_;
   ++losses_;
-  for (auto& [number, sector] : sectors_) sector.lose_power(power_tick_, flushed_before_, all);
+  for (auto& [number, sector] : sectors_) sector.lose_power(power_tick_, flushed_before_, all, clients_);
+  exposed_ = clients_;
   flushed_before_ = 0;
 }
 

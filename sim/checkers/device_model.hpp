@@ -4,7 +4,9 @@
 // - Reads and writes are linearizable for each 512-byte sector; a request over many sectors promises nothing about them
 //   together.
 // - An operation without an answer, or with an error, may have happened, may still happen, or never; but only once.
-// - A write that was answered survives; after `power_lost` (the loss of every node) what was flushed, or written with
+// - A write that was answered survives. It may vanish only in a loss of power, and only for a client that has then seen
+//   an error or a reset (`close_client`). A flush that succeeds covers all that its client was answered before.
+// - After `power_lost` (the loss of every node) what was flushed, or written with
 //   FUA, survives and each sector holds its last flushed value or any later one; once that was read it stays. After
 //   `members_lost_power` (of so many that some object may have been on no other) likewise, but others may have been
 //   spared. What was under way at a gateway may still happen, once more even; and what was read may have been volatile
@@ -51,9 +53,12 @@ class DeviceModel {
   // The VDI is deleted and no guest uses it. Frees the histories; the verdict and the counts stay.
   void retire();
 
+  ClientId open_client() { return clients_.emplace_back(++last_client_); }
+  void close_client(ClientId client) { std::erase(clients_, client); }
+
   // An operation begins; its number is its name and, for a write, its value. [first, first + count) are sectors; none
   // for a flush.
-  OpId begin(Kind kind, std::uint64_t first, std::uint32_t count, bool fua);
+  OpId begin(Kind kind, std::uint64_t first, std::uint32_t count, bool fua, ClientId client = 0);
   // The payload of a write: 512 bytes for each of its sectors.
   void fill(OpId op, std::span<std::byte> out) const;
   // Whether some sector of these bytes is the payload of a write.
@@ -99,12 +104,14 @@ class DeviceModel {
     std::uint32_t count = 0;
     std::uint64_t first = 0;
     Tick invoked = 0;
+    ClientId client = 0;
     std::uint32_t losses = 0;  // of power, before it ended
     Tick ended = 0;            // with success, and no power was lost meanwhile; 0: not so
   };
   // The operation that wrote these 512 bytes, 0 for zeros, nothing if they are no payload of this sector.
   std::optional<OpId> decode(std::uint64_t sector, const std::byte* bytes) const;
   bool finish(OpId op);
+  void on_flushed(const Op& flush);
   void lose_power(bool all);
   void fence_sectors(const Op& op, OpId id);
   bool check_seen(OpId op, std::uint32_t at, Seen value, std::map<std::uint64_t, SectorHistory>::iterator& hint);
@@ -122,6 +129,9 @@ class DeviceModel {
   const std::uint64_t first_sectors_ = sectors_count_;
   std::vector<Op> ops_;
   std::map<std::uint64_t, SectorHistory> sectors_;
+  std::vector<ClientId> clients_;
+  std::vector<ClientId> exposed_;  // those that have not flushed since their last loss of power
+  ClientId last_client_ = 0;
   Tick tick_ = 0;
   Tick power_tick_ = 0;
   std::uint32_t losses_ = 0;  // of power

@@ -46,6 +46,56 @@ TEST(DeviceModel, AcceptsAPlainHistory) {
   EXPECT_TRUE(d.ok());
 }
 
+// A client has overwritten a flushed value, and the replicas lose power.
+struct Overwritten : Disk {
+  Overwritten() {
+    flushed();
+    newer = model.begin(Kind::write, 5, 1, false, client);
+  }
+  void lose() {
+    done(newer);
+    model.members_lost_power();
+  }
+  void client_reads(OpId value) { returns(model.begin(Kind::read, 5, 1, false, client), value); }
+
+  OpId older = written(), newer = 0;
+  ClientId client = model.open_client();
+};
+
+TEST(DeviceModel, AWriteVanishesOnlyForAClientThatSawAnErrorOrAReset) {
+  Overwritten unaware, reset, twice;
+  for (Overwritten* d : {&unaware, &reset, &twice}) d->lose();
+  reset.model.close_client(reset.client);
+  reset.client = reset.model.open_client();
+  twice.model.members_lost_power();
+  for (Overwritten* d : {&unaware, &reset, &twice}) d->client_reads(d->older);
+  EXPECT_TRUE(unaware.lost_durable());
+  EXPECT_TRUE(reset.ok());
+  EXPECT_TRUE(twice.lost_durable());
+}
+
+TEST(DeviceModel, AFlushAfterALossCoversItsClientsWritesForEverybody) {
+  for (const bool own_flush : {false, true}) {
+    Overwritten d;
+    d.lose();
+    d.done(d.model.begin(Kind::flush, 0, 0, false, own_flush ? d.client : d.model.open_client()));
+    d.model.close_client(d.client);
+    d.model.power_lost();
+    d.reads(d.older);
+    EXPECT_EQ(d.lost_durable(), own_flush);
+  }
+}
+
+TEST(DeviceModel, AWriteInFlightAtALossCountsFromItsReply) {
+  Overwritten d;
+  d.model.members_lost_power();
+  d.client_reads(d.older);
+  d.done(d.newer);
+  EXPECT_TRUE(d.ok());
+  d.client_reads(d.older);
+  EXPECT_FALSE(d.ok());
+}
+
 TEST(DeviceModel, RejectsAStaleRead) {
   Disk d;
   const OpId a = d.written();

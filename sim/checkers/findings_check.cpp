@@ -75,4 +75,16 @@ std::string check_findings(const World& world) {
   return {};
 }
 
+bool reports_waiting(const World& world) {
+  return std::ranges::all_of(world.nodes, [](const auto& machine) {
+    if (!machine->running()) return true;
+    const NodeStatus status = machine->node()->status(machine->local_time());
+    return !status.serving || std::ranges::any_of(client::check_cluster(machine->node()->state(), status).findings,
+                                                  [](const client::Finding& each) {
+                                                    return each.code == "DATA_UNAVAILABLE" ||
+                                                           each.code == "BELOW_MIN_COPIES";
+                                                  });
+  });
+}
+
 }  // namespace sd::sim

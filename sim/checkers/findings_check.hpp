@@ -12,4 +12,7 @@ class World;
 // not know of drives that were unplugged or dismissed.
 std::string check_findings(const World& world);
 
+// Whether the check at every serving node reports an error that makes requests wait.
+bool reports_waiting(const World& world);
+
 }  // namespace sd::sim

@@ -88,7 +88,8 @@ bool DamageRecord::lacked_good_copy(std::uint64_t first, std::uint64_t count, Ti
   return false;
 }
 
-std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, const Circumstances& seen) {
+static std::optional<Excuse> excuse_of_request(const GuestError& error, const Config& config,
+                                               const Circumstances& seen) {
   if (error.status == Status::not_supported && error.kind == OpClass::fast_zeroes) return Excuse::not_fast;
   if (config.break_plan) return Excuse::beyond_plan;
   if (error.status == Status::no_space && seen.short_of_space_until > error.began) {
@@ -98,7 +99,7 @@ std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, 
     if ((seen.struck & bit(FaultClass::tight)) != 0 && allocates) return Excuse::tight;
   } else if (error.status == Status::io_error) {
     const bool waited = error.ended - error.began >= long_wait || seen.long_absence_at > error.began;
-    if (waited && seen.too_few_until > error.began) return Excuse::long_absence;
+    if (waited && seen.too_few_until > error.began && config.starts_below(keepers_level)) return Excuse::long_absence;
     if (changes_data(error.kind) && seen.old_retry_at > error.began && config.remembered_writes < max_recent &&
         config.starts_below(retries_level))
       return Excuse::old_retry;
@@ -116,6 +117,13 @@ std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, 
       return Excuse::no_spare_copy;
   }
   return std::nullopt;
+}
+
+std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, const Circumstances& seen) {
+  if (const auto excuse = excuse_of_request(error, config, seen)) return excuse;
+  const bool may_be_lost =
+      error.lost_writes_since && seen.lost_volatile && seen.too_few_until > *error.lost_writes_since;
+  return error.status == Status::io_error && may_be_lost ? std::optional(Excuse::lost_writes) : std::nullopt;
 }
 
 }  // namespace sd::sim

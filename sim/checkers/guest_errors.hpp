@@ -20,6 +20,8 @@ enum class Excuse : std::uint8_t {
   long_absence,
   old_retry,
   not_fast,
+  lost_writes,
+  timeout,
   count
 };
 using ExcuseCounts = std::array<std::uint64_t, static_cast<std::size_t>(Excuse::count)>;
@@ -29,9 +31,11 @@ inline constexpr std::array<std::string_view, ExcuseCounts().size()> excuse_name
     "no space for new blocks",
     "damage without a spare copy",
     "the good copies of a damaged block were away",
-    "too many replicas were away for 25 s",
+    "too many replicas were away for 25 s, below format level 6",
     "an old retry below format level 5",
-    "zeros could not be written fast"};
+    "zeros could not be written fast",
+    "unflushed writes were lost with their keeper",
+    "a request timed out during a fault"};
 
 // A little less than peering waits for absent replicas.
 inline constexpr Time long_wait = seconds(25);
@@ -78,6 +82,7 @@ struct Circumstances {
   bool damage_without_spare = false;  // a drive had returned bad data, and some VDI lacked its full redundancy
   Time long_absence_at = 0;           // when the history was last open for `long_wait`
   Time old_retry_at = 0;              // when an owner last logged that it cannot look up a retry
+  bool lost_volatile = false;         // a node has lost its power or a drive
 
   void note_shortage(Time now) { short_of_space_until = now + seconds(5); }
 };
@@ -88,6 +93,8 @@ struct GuestError {
   Time began = 0, ended = 0;
   bool overwrite = false;              // see AllocatedBlocks
   std::uint64_t first = 0, count = 0;  // sectors
+  // If the cluster log says that the guest has lost writes: since when it has run without a restart.
+  std::optional<Time> lost_writes_since = {};
 };
 
 bool changes_data(OpClass kind);

@@ -61,6 +61,22 @@ TEST_F(GuestErrors, AnAbsenceOrAnOldRetryExcusesOnlyRequestsOfItsTime) {
   EXPECT_EQ(excuse(Status::io_error, OpClass::read), Excuse::long_absence);
 }
 
+TEST_F(GuestErrors, AnAbsenceExcusesNothingAtTheNewestLevel) {
+  seen.long_absence_at = seen.too_few_until = seconds(11);
+  EXPECT_FALSE(excuse(Status::io_error, OpClass::read));
+}
+
+TEST_F(GuestErrors, TheLogMayRecordLostWritesOnlyAfterTooManyReplicasHaveFailed) {
+  const GuestError error{.kind = OpClass::flush, .status = Status::io_error, .lost_writes_since = seconds(5)};
+  seen.lost_volatile = true;
+  seen.too_few_until = seconds(4);
+  EXPECT_FALSE(excuse_for(error, config, seen));
+  seen.too_few_until = seconds(6);
+  EXPECT_EQ(excuse_for(error, config, seen), Excuse::lost_writes);
+  seen.lost_volatile = false;
+  EXPECT_FALSE(excuse_for(error, config, seen));
+}
+
 TEST_F(GuestErrors, RecordedDamageExcusesOnlyItsBlockWhileNoGoodCopyIsThere) {
   const auto read = [&](std::uint64_t sector) {
     return excuse_for({OpClass::read, Status::io_error, seconds(10), seconds(11), false, sector, 8}, config, seen);

@@ -17,6 +17,8 @@ std::string_view to_string(SectorHistory::Verdict verdict) {
       return "an acknowledged or seen write was lost, undone or not yet visible (no order explains the history)";
     case SectorHistory::Verdict::lost_durable: return "a flushed write is gone after a loss of power";
     case SectorHistory::Verdict::changed_base: return "two different survivors of one loss of power were read";
+    case SectorHistory::Verdict::lost_unseen:
+      return "an acknowledged write is gone, and its client has seen no error or reset";
   }
   return "?";
 }
@@ -51,8 +53,9 @@ SectorHistory::Verdict SectorHistory::judge(Verdict verdict) {
   return search() ? Verdict::ok : verdict;
 }
 
-void SectorHistory::begin_write(OpId op, bool zeros, Tick invoked) {
+void SectorHistory::begin_write(OpId op, bool zeros, Tick invoked, ClientId client) {
   Cluster cluster;
+  cluster.client = client;
   cluster.write = op;
   cluster.value = zeros ? 0 : op;
   cluster.invoked = cluster.start = invoked;
@@ -70,6 +73,29 @@ SectorHistory::Verdict SectorHistory::end_write(OpId op, Tick returned, bool dur
 
 void SectorHistory::fence(OpId op, Tick now) {
   if (Cluster* cluster = find(op); cluster && cluster->returned == no_tick) cluster->limit = now;
+}
+
+void SectorHistory::end_interrupted_write(OpId op, Tick returned) {
+  const Cluster* cluster = find(op);
+  if (cluster && cluster->newest && cluster->client != 0)
+    claims_.push_back({cluster->client, returned, {cluster->value}});
+}
+
+void SectorHistory::on_flushed(ClientId client, Tick invoked, Tick returned) {
+  for (Claim& claim : claims_) {
+    if (claim.client != client || claim.since > invoked) continue;
+    claim.client = 0;
+    claim.since = returned;
+  }
+}
+
+bool SectorHistory::breaks_claim(OpId value, Tick invoked, ClientId client) const {
+  const auto forbids = [&](const Claim& claim) {
+    return (claim.client == 0 || claim.client == client) && claim.since < invoked &&
+           std::ranges::count(claim.values, value) == 0;
+  };
+  return std::ranges::any_of(claims_, forbids) &&
+         std::ranges::none_of(clusters_, [&](const Cluster& c) { return !c.base && c.value == value; });
 }
 
 bool SectorHistory::base_may_be(OpId value) const {
@@ -91,8 +117,9 @@ bool SectorHistory::add_read(Cluster& cluster, Tick invoked, Tick returned) {
   return false;
 }
 
-SectorHistory::Verdict SectorHistory::read(OpId value, Tick invoked, Tick returned) {
+SectorHistory::Verdict SectorHistory::read(OpId value, Tick invoked, Tick returned, ClientId client) {
   if (invoked < base_tick_) return Verdict::ok;  // begun before the loss of power: its answer belongs to no period
+  if (base_may_be(value) && breaks_claim(value, invoked, client)) return Verdict::lost_unseen;
   reads_.push_back({value, invoked, returned});
   if (value == 0) return judge(read_zeros(invoked, returned));
   Cluster* cluster = find(value);
@@ -135,12 +162,14 @@ SectorHistory::Verdict SectorHistory::read_zeros(Tick invoked, Tick returned) {
   return Verdict::stale;
 }
 
-void SectorHistory::lose_power(Tick now, Tick flushed_before, bool all) {
+// The values that are not certainly older than a durable one, or than an acknowledged one of `client`.
+SectorHistory::Values SectorHistory::survivors(Tick flushed_before, ClientId client, const Values& base) const {
   // Zeros may have been given to the wrong writer, so for them only the write itself counts as evidence.
   const auto finish = [this](const Cluster& c) { return c.value == 0 && guessed_ ? c.returned : c.finish; };
   const auto start = [this](const Cluster& c) { return c.value == 0 && guessed_ ? c.invoked : c.start; };
   const auto durable = [&](const Cluster& c) {
-    return !c.base && ((c.durable && c.returned != no_tick) || finish(c) < flushed_before);
+    const bool kept = c.durable || (client != 0 && c.client == client);
+    return !c.base && ((kept && c.returned != no_tick) || finish(c) < flushed_before);
   };
   const Cluster* newest = nullptr;  // the durable write known to be the latest, and the next
   const Cluster* second = nullptr;
@@ -151,22 +180,33 @@ void SectorHistory::lose_power(Tick now, Tick flushed_before, bool all) {
     else if (!second || start(cluster) > start(*second))
       second = &cluster;
   }
-  Values survivors;
+  Values values;
   for (const Cluster& cluster : clusters_) {
     const Cluster* later = newest == &cluster ? second : newest;
     const bool older = later && finish(cluster) != no_tick && finish(cluster) < start(*later);
-    if (!cluster.base && !older) survivors.push_back(cluster.value);
+    if (!cluster.base && !older) values.push_back(cluster.value);
   }
-  if (!newest) {
-    const Values& base = flushed_before > base_tick_ || volatile_base_.empty() ? base_ : volatile_base_;
-    if (base.empty())
-      survivors.push_back(0);
-    else
-      survivors.insert(survivors.end(), base.begin(), base.end());
-  }
-  std::sort(survivors.begin(), survivors.end());
-  survivors.erase(std::unique(survivors.begin(), survivors.end()), survivors.end());
-  base_ = std::move(survivors);
+  if (!newest && base.empty()) values.push_back(0);
+  if (!newest) values.insert(values.end(), base.begin(), base.end());
+  std::sort(values.begin(), values.end());
+  values.erase(std::unique(values.begin(), values.end()), values.end());
+  return values;
+}
+
+void SectorHistory::lose_power(Tick now, Tick flushed_before, bool all, std::span<const ClientId> clients) {
+  const Values& base = flushed_before > base_tick_ || volatile_base_.empty() ? base_ : volatile_base_;
+  std::erase_if(claims_, [&](const Claim& c) { return c.client != 0 && std::ranges::count(clients, c.client) == 0; });
+  for (const ClientId client : clients)
+    if (std::ranges::count(claims_, client, &Claim::client) == 0) claims_.push_back({client, now, base});
+  for (Claim& claim : claims_) claim = {claim.client, now, survivors(flushed_before, claim.client, claim.values)};
+  base_ = survivors(flushed_before, 0, base);
+  std::erase_if(claims_, [&](const Claim& claim) { return std::ranges::includes(claim.values, base_); });
+  Tick last_end = 0;
+  for (const Cluster& cluster : clusters_)
+    if (const Tick end = std::min(cluster.returned, cluster.limit); end != no_tick && !cluster.base)
+      last_end = std::max(last_end, end);
+  for (Cluster& cluster : clusters_)
+    cluster.newest = (cluster.newest || cluster.invoked > base_tick_) && cluster.invoked > last_end;
   volatile_base_ = all ? Values() : base_;
   base_tick_ = now;
   pinned_ = base_present_ = guessed_ = searching_ = false;

@@ -12,18 +12,22 @@
 // accepted and counted.
 //
 // Loss of power: the sector may then hold any value that is not certainly older than a durable one; which one is open
-// until a read pins it. Ticks are event numbers, all different.
+// until a read pins it. For a client that has seen no error or reset, its own acknowledged writes count as durable too,
+// and once its flush has succeeded they do for everybody. Ticks are event numbers, all different.
 #pragma once
 #include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string_view>
+#include <vector>
 
 namespace sd::sim {
 
 using OpId = std::uint32_t;  // of one virtual disk; as a value it names the data written by that operation; 0 is zeros
 using Tick = std::uint64_t;
 inline constexpr Tick no_tick = UINT64_MAX;
+using ClientId = std::uint32_t;  // a guest from one error or reset to the next; 0: one that may lose unflushed writes
 
 class SectorHistory {
  public:
@@ -33,17 +37,22 @@ class SectorHistory {
     stale,          // no order of the operations explains it: an old value read, a write lost or undone
     lost_durable,   // a value older than one that was flushed, after a loss of power
     changed_base,   // after a loss of power, two different survivors were read
+    lost_unseen,    // an acknowledged write is gone, and its client has seen no error
   };
 
-  void begin_write(OpId op, bool zeros, Tick invoked);
+  void begin_write(OpId op, bool zeros, Tick invoked, ClientId client = 0);
   // `durable`: the write was acknowledged with FUA.
   Verdict end_write(OpId op, Tick returned, bool durable);
   // The write may have happened until now or never; from now on it cannot happen, though it may yet be acknowledged.
   void fence(OpId op, Tick now);
-  Verdict read(OpId value, Tick invoked, Tick returned);
+  // The write was in flight at a loss of power, and has been acknowledged since.
+  void end_interrupted_write(OpId op, Tick returned);
+  Verdict read(OpId value, Tick invoked, Tick returned, ClientId client = 0);
+  void on_flushed(ClientId client, Tick invoked, Tick returned);
   // Everything volatile may be gone. `flushed_before`: writes that had returned by this tick were flushed (0: none).
   // `all`: with everybody who had heard of them, so that writes under way cannot happen any more.
-  void lose_power(Tick now, Tick flushed_before, bool all);
+  // `clients` have seen no error or reset.
+  void lose_power(Tick now, Tick flushed_before, bool all, std::span<const ClientId> clients = {});
 
   std::uint32_t inconclusive() const { return inconclusive_; }
 
@@ -53,6 +62,8 @@ class SectorHistory {
     OpId value = 0;  // 0: zeros
     bool base = false;
     bool durable = false;
+    bool newest = false;  // at the last loss of power, all other writes had ended before it began or were in flight
+    ClientId client = 0;
     Tick invoked = 0;  // of the write
     Tick returned = no_tick;
     Tick limit = no_tick;  // fenced then
@@ -61,6 +72,12 @@ class SectorHistory {
     std::uint32_t reads = 0;
   };
   using Values = boost::container::small_vector<OpId, 4>;
+  // Reads by `client` (0: by anybody) that begin after `since` find one of these values as the base.
+  struct Claim {
+    ClientId client = 0;
+    Tick since = 0;
+    Values values;
+  };
   struct Read {
     OpId value;
     Tick invoked, returned;
@@ -74,6 +91,8 @@ class SectorHistory {
   Verdict read_zeros(Tick invoked, Tick returned);
   bool base_may_be(OpId value) const;
   void pin_base(OpId value);
+  bool breaks_claim(OpId value, Tick invoked, ClientId client) const;
+  Values survivors(Tick flushed_before, ClientId client, const Values& base) const;
   bool search();
 
   // Most sectors see few operations, and there are many sectors.
@@ -84,6 +103,7 @@ class SectorHistory {
   // What was open before `base_` was pinned. Where only some members had lost power, the value that was read may have
   // been volatile at the others: the next loss opens the choice again, unless a flush came in between.
   Values volatile_base_;
+  std::vector<Claim> claims_;
   Tick base_tick_ = 0;
   bool pinned_ = true;
   bool base_present_ = false;  // clusters_ has the base

@@ -24,11 +24,11 @@ enum ImageStage : std::uint32_t { image_saved, image_kept, image_restored, image
 constexpr FaultSet network_cuts = bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
                                   bit(FaultClass::lone_witness) | bit(FaultClass::lone_owner) |
                                   bit(FaultClass::late_writes) | bit(FaultClass::leader_pair);
-constexpr FaultSet losses = bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) |
-                            bit(FaultClass::power_all) | bit(FaultClass::zone_loss) | bit(FaultClass::wipe) |
-                            bit(FaultClass::old_image) | bit(FaultClass::sync_error) | bit(FaultClass::lone_rot) |
-                            bit(FaultClass::relay) | bit(FaultClass::lose_majority) | bit(FaultClass::hang) |
-                            bit(FaultClass::dark_takeover) | bit(FaultClass::journal_rot);
+constexpr FaultSet losses =
+    bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) | bit(FaultClass::power_all) |
+    bit(FaultClass::zone_loss) | bit(FaultClass::wipe) | bit(FaultClass::old_image) | bit(FaultClass::sync_error) |
+    bit(FaultClass::lone_rot) | bit(FaultClass::relay) | bit(FaultClass::lose_majority) | bit(FaultClass::hang) |
+    bit(FaultClass::dark_takeover) | bit(FaultClass::journal_rot) | bit(FaultClass::power_storage);
 // Of a take-over: the old owner is gone; guests are told to flush; then so many looks at whether that was answered.
 enum TakeoverStage : std::uint32_t { owner_gone, flushing, last_look = 400 };
 
@@ -89,6 +89,8 @@ bool Faults::any_active(FaultSet classes) const {
   return false;
 }
 
+bool Faults::was_active_since(Time time) const { return active_at_ >= time || any_active(~FaultSet{0}); }
+
 void Faults::keep(FaultClass kind, std::uint32_t targets, std::uint32_t other, Time length) {
   std::uint32_t slot = 0;
   while (slot < active_.size() && active_[slot].used) ++slot;
@@ -123,6 +125,7 @@ void Faults::retry_forced() {
 void Faults::strike(FaultClass kind) {
   if (!apply(kind)) return;
   ++count_;
+  active_at_ = world_.now;
   struck_ |= bit(kind) & ~may_fizzle;
   world_.circumstances.struck |= bit(kind);
   // `evil` never strikes; without it the others have the numbers by which seeds are known.
@@ -757,7 +760,9 @@ bool Faults::apply(FaultClass kind) {
       return true;
     }
     case FaultClass::power_all:
+    case FaultClass::power_storage:
       if (any_active(losses) || (lied_ && !may_lose())) return false;
+      if (kind == FaultClass::power_storage) return storage_loses_power();
       all_lose_power(any_length());
       return true;
     case FaultClass::partition: {
@@ -926,11 +931,13 @@ bool Faults::apply(FaultClass kind) {
 
 void Faults::undo(Active& fault) {
   fault.used = false;
+  active_at_ = world_.now;
   world_.trace("faults", "end of " + std::string(fault_names[static_cast<std::size_t>(fault.kind)]));
   switch (fault.kind) {
     case FaultClass::kill:
     case FaultClass::power:
     case FaultClass::power_all:
+    case FaultClass::power_storage:
     case FaultClass::zone_loss:
     case FaultClass::wipe:
       for (std::uint32_t i = 0; i < world_.config.nodes; ++i)

@@ -2,9 +2,10 @@
 //
 // The plan stays within what must be survivable. Nodes lose data or leave only when no object lacks a copy, and at most
 // copies - 1 of them at once (with one copy, processes may be killed, since their disks keep what they had written);
-// loss of power of all nodes may come at any time and is told to the models; after a drive has lied about a sync, it
-// counts as the loss of that drive. Everything else (cuts, pauses, slowness) may come at any time and in any
-// combination. At most one node of a run has a bad disk. A zone or a rack is lost only if every pool survives that.
+// loss of power of all nodes, or of all but one, may come at any time and is told to the models; after a drive has
+// lied about a sync, it counts as the loss of that drive. Everything else (cuts, pauses, slowness) may come at any time
+// and in any combination. At most one node of a run has a bad disk. A zone or a rack is lost only if every pool
+// survives that.
 //
 // A fault that a word has named, and that has not struck in the first third of the run, is tried again and again.
 // That may go on for 30 s after the random faults, when the cluster has recovered enough to survive it.
@@ -40,6 +41,7 @@ class Faults {
   std::uint32_t bad_disk() const { return bad_disk_; }
   // With break_plan: a loss was allowed that the cluster need not survive.
   bool exceeded_plan() const { return exceeded_plan_; }
+  bool was_active_since(Time time) const;
   std::uint64_t count() const { return count_; }
   FaultSet struck() const { return struck_; }  // the classes that have had their effect
 
@@ -60,6 +62,7 @@ class Faults {
   bool may_lose();
   bool may_forget();
   bool may_lose_drive_too() const;
+  bool storage_loses_power();
   bool lose_zone();
   bool lose_rack();
   bool lose_domain(const std::string& name, std::uint32_t targets);
@@ -108,6 +111,7 @@ class Faults {
   std::vector<FaultClass> classes_;
   Time random_until_ = 0, until_ = 0;
   Time hung_since_ = 0;
+  Time active_at_ = 0;  // when a fault last struck or ended
   std::uint32_t bad_disk_ = 0;
   std::uint64_t count_ = 0;
   FaultSet struck_ = 0;

@@ -90,6 +90,7 @@ void Guest::pin(MachineId node) {
 
 void Guest::attach(std::string export_name, DeviceModel& model) {
   if (stream_ != 0) drop("told to use another disk");
+  end_session();
   export_name_ = std::move(export_name);
   model_ = &model;
   fences_ = false;
@@ -119,6 +120,9 @@ void Guest::connect() {
   options.structured_replies = choose(2) == 0 || pinned_;
   options.block_status = options.structured_replies && (world_.config.workload.all_commands || pinned_);
   options.wait_for_space = world_.config.guests_wait_for_space;
+  options.position = true;
+  if (session_.position != 0) options.resume = session_.position;
+  gateway_boot_ = world_.nodes[gateway_]->options().boot;
   client_ = std::make_unique<nbd::Client>(options, world_.pool);
   stream_ = ++last_stream_;
   connecting_since_ = world_.now;
@@ -140,6 +144,7 @@ void Guest::drop(const char* why) {
     ++errors_;
   }
   open_.clear();
+  if (!resumes()) end_session();
   answered_at_ = world_.now;
   client_.reset();
   gateway_ =
@@ -212,20 +217,23 @@ void Guest::on_timer() {
       wake(retry_at_);
     return;
   }
-  const Time timeout = timeout_;
   if (!client_->ready()) {
-    if (world_.now >= connecting_since_ + timeout)
-      drop("no answer");
-    else
-      wake(connecting_since_ + timeout);
+    if (times_out(connecting_since_)) drop("no answer");
     return;
   }
-  for (const Op& op : open_)
-    if (world_.now >= op.began + timeout) {
-      if (op.scripted) ask_for_less();
-      return drop("a request was not answered");
-    }
+  if (!open_.empty() && times_out(open_.front().began)) {
+    if (open_.front().scripted) ask_for_less();
+    return drop("a request was not answered");
+  }
   work();
+}
+
+// Without an excuse it waits on, and the run fails if no reply comes.
+bool Guest::times_out(Time began) {
+  const bool is_due = world_.now >= began + timeout_;
+  if (is_due && world_.excuses_timeout(began, world_.nodes[gateway_]->options().boot != gateway_boot_)) return true;
+  wake(is_due ? world_.now + seconds(1) : began + timeout_);
+  return false;
 }
 
 // The drawn request timeout may be shorter than what the path needs for so many large reads at once. That must show in
@@ -304,10 +312,11 @@ void Guest::issue(Task task, bool scripted) {
   if (vhost_) task.kind = vhost_->nearest(task.kind);
   if (task.kind == OpClass::read) task.count = std::clamp(task.count, 1u, vhost_ ? read_back_piece : UINT32_MAX);
   if (task.kind == OpClass::status && !client_->served().block_status) task.kind = OpClass::read;
-  Op op{0,          model_->begin(model_kind(task.kind), task.first, task.count, is_durable(task.kind)),
-        task.kind,  task.first,
-        task.count, scripted,
-        world_.now, task.asked};
+  Op op{
+      0,          model_->begin(model_kind(task.kind), task.first, task.count, is_durable(task.kind), session_.client),
+      task.kind,  task.first,
+      task.count, scripted,
+      world_.now, task.asked};
   op.after_fence = vm_.standing == Vm::Standing::fenced;
   if (op.after_fence) model_->fence(op.id);
   if (world_.config.min_copies > 0) op.oldest_index = world_.checkers->oldest_index();
@@ -328,7 +337,7 @@ void Guest::issue(Task task, bool scripted) {
 }
 
 void Guest::work() {
-  if (!vhost_ && !connected()) return;
+  if ((!vhost_ && !connected()) || restart_if_lost()) return;
   const Workload& load = world_.config.workload;
   while (can_submit() && open_.size() < load.depth) {
     if (!vm_.resends.empty()) {
@@ -363,7 +372,9 @@ void Guest::work() {
   const bool room = open_.size() < load.depth && can_submit();  // otherwise the next answer wakes it
   if (room && !script_.empty() && world_.now < retry_at_) wake(retry_at_);
   if (room && script_.empty() && working_ && issued_ < quota_) wake(std::max(next_issue_, world_.now + 1));
-  if (!vhost_ && !open_.empty()) wake(open_.front().began + timeout_);
+  if (vhost_ || open_.empty()) return;
+  const Time deadline = open_.front().began + timeout_;
+  wake(deadline > world_.now ? deadline : world_.now + seconds(1));
 }
 
 void Guest::begin_read_back() {
@@ -402,6 +413,9 @@ void Guest::complete(nbd::Completion& completion) {
   if (completion.status == Status::ok && model_kind(op.kind) == DeviceModel::Kind::write &&
       !world_.checkers->floor.may_acknowledge(export_name_, op.oldest_index))
     world_.fail(Violation::Class::safety, name_ + ": a write was acknowledged by fewer replicas than --min-copies");
+  if (op.id == session_.flush && completion.status == Status::ok)
+    world_.fail(Violation::Class::durability, name_ + " was told of lost writes, and then its flush succeeded");
+  if (op.id == session_.flush) session_.stage = Session::Stage::must_restart;
   const bool lied_to = world_.evil && !world_.evil->is_over();
   world_.hash.fold(std::uint64_t{op.id} << 8 | static_cast<std::uint64_t>(completion.error));
   if (completion.status == Status::ok) {
@@ -419,6 +433,8 @@ void Guest::complete(nbd::Completion& completion) {
       if (op.kind == OpClass::write || op.kind == OpClass::fua) blocks->on_written(world_.now, op.first, op.count);
       if (op.kind == OpClass::flush) blocks->on_flushed(world_.now, op.began);
     }
+    if (changes_data(op.kind) || op.kind == OpClass::flush)
+      session_.unflushed = op.kind != OpClass::flush && !is_durable(op.kind);
     succeeded_as_holder(op);
     const bool on_credit = vhost_ && vhost_->was_stopped_since(op.began);
     if (world_.limit_checker && !on_credit) world_.limit_checker->on_done(export_name_, op.kind, op.count, op.began);
@@ -433,9 +449,13 @@ void Guest::complete(nbd::Completion& completion) {
   if (op.asked != no_ask) answers_[op.asked] = Answer::error;
   // virtio has a single error.
   const bool refused = vm_.standing >= Vm::Standing::doomed && (vhost_ || completion.status == Status::read_only);
+  std::optional<Excuse> excuse;
   if ((op.asked == no_ask || judges_asks_) && !lied_to && !refused)  // scenarios judge for themselves
-    world_.judge(name_, {op.kind, completion.status, op.began, world_.now,
-                         allocated() && allocated()->covers(op.began, op.first, op.count), op.first, op.count});
+    excuse = world_.judge(name_, {op.kind, completion.status, op.began, world_.now,
+                                  allocated() && allocated()->covers(op.began, op.first, op.count), op.first, op.count,
+                                  lost_writes_since()});
+  if (session_.stage == Session::Stage::running && lost_writes_since() && !world_.config.scripted)
+    session_.stage = excuse == Excuse::lost_writes ? Session::Stage::must_flush : Session::Stage::must_restart;
   if (vm_.standing == Vm::Standing::holds || vm_.standing == Vm::Standing::doomed)
     vm_.lost.push_back({op.id, export_name_, gateway_, stream_, 0});
   if (op.scripted && !world_.config.break_plan && !world_.circumstances.damage.may_be_lost(op.first, op.count)) {
@@ -455,6 +475,7 @@ void Guest::take(nbd::ClientEffects& effects) {
     world_.fail(Violation::Class::safety, name_ + " is shown a disk of another size");
   if (ready && vm_.standing == Vm::Standing::fenced && vm_.fenced_at < stream_)
     world_.fail(Violation::Class::safety, name_ + " was replaced, and has attached " + export_name_ + " again");
+  if (ready && session_.position == 0) begin_session(effects.ready->position);
   effects.clear();
   if (ended) return drop(reason.c_str());
   work();

@@ -1,5 +1,6 @@
 // A virtual machine's view of one VDI: a disk behind NBD, used hard. Several requests in flight over few hot regions,
-// so that they collide; when the connection fails, or an answer takes too long, it goes on through another node.
+// so that they collide; when the connection fails, or an answer takes too long during a fault, it goes on through
+// another node. When it learns that its unflushed writes are lost, it restarts.
 // Everything it does and sees is told to the VDI's model.
 #pragma once
 #include <deque>
@@ -80,7 +81,9 @@ class Guest final : public Host {
 
   const std::string& name() const { return name_; }
   MachineId id() const { return id_; }
-  std::string waiting_for() const;  // in words
+  MachineId gateway() const { return gateway_; }
+  bool has_unflushed() const { return session_.unflushed && (vhost_ || connected()); }  // roughly
+  std::string waiting_for() const;                                                      // in words
   std::uint64_t operations() const { return operations_; }
   std::uint64_t errors() const { return errors_; }
 
@@ -137,6 +140,16 @@ class Guest final : public Host {
     std::deque<Task> resends;
     std::vector<Lost> lost;
   };
+  // From one restart to the next (guest_session.cpp).
+  struct Session {
+    enum class Stage : std::uint8_t { running, must_flush, flushing, must_restart };  // all but the first: after a loss
+    Stage stage = Stage::running;
+    ClientId client = 0;
+    std::uint64_t position = 0;  // see cluster::write_position; 0: its writes are not protected
+    Time began = 0;
+    OpId flush = 0;  // the retry, which must fail too
+    bool unflushed = false;
+  };
   static constexpr std::size_t no_ask = SIZE_MAX;
   static constexpr std::uint32_t read_back_piece = 256, least_piece = 8;  // sectors
 
@@ -149,6 +162,13 @@ class Guest final : public Host {
   bool can_submit() const { return vhost_ ? vhost_->can_submit() : client_->can_submit(); }
   void step_on_vhost();
   void end_on_vhost(const char* why, bool node_knows);
+
+  void begin_session(std::uint64_t position);
+  void end_session();
+  bool resumes() const;
+  std::optional<Time> lost_writes_since() const;
+  bool restart_if_lost();
+  bool times_out(Time began);
 
   void ask_for_less();
   Task draw_task();
@@ -172,6 +192,8 @@ class Guest final : public Host {
   std::unique_ptr<nbd::Client> client_;
   std::unique_ptr<VhostVm> vhost_;  // instead of client_
   bool host_lost_power_ = false;
+  std::uint64_t gateway_boot_ = 0;  // when it connected
+  Session session_;
   nbd::ClientEffects effects_;
   StreamId stream_ = 0;  // 0: not connected
   StreamId last_stream_ = 0;

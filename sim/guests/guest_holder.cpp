@@ -22,6 +22,7 @@ void Guest::switch_off() {
   if (stream_ != 0 && client_->ready() && open_.empty() && choose(2) == 0) disconnect_cleanly();
   if (stream_ != 0) drop("it is switched off");
   if (vhost_) end_on_vhost("it is switched off", vhost_->switch_off());
+  end_session();
   vm_.standing = Vm::Standing::off;
   vm_.resends.clear();
   script_.clear();

@@ -1,4 +1,5 @@
 // A guest on vhost-user (vhost_vm.hpp). Without an HA manager, a VDI's first guest holds its lock and the others read.
+#include "sim/checkers/checkers.hpp"
 #include "sim/guests/guest.hpp"
 #include "sim/machines/node_machine.hpp"
 #include "sim/world.hpp"
@@ -9,6 +10,7 @@ void Guest::boot_on_vhost() {
   fences_ = false;
   gateway_ = pinned_ ? *pinned_ : static_cast<MachineId>(choose(world_.gateways()));
   connecting_since_ = world_.now;
+  begin_session(world_.checkers->lost_through(export_name_.substr(0, export_name_.find('?'))) + 1);
   const std::size_t query = export_name_.find('?');
   const std::string holder = query != std::string::npos ? export_name_.substr(export_name_.rfind('=') + 1)
                              : number_ % world_.config.guests_per_vdi == 0 ? "vm"
@@ -26,6 +28,7 @@ void Guest::end_on_vhost(const char* why, bool node_knows) {
   for (const Op& op : open_)
     vm_.lost.push_back({op.id, export_name_, gateway_, last_stream_, node_knows ? last_stream_ + 1 : 0});
   drop(why);
+  end_session();
   vhost_.reset();
   host_lost_power_ = false;
 }

@@ -188,10 +188,17 @@ void SimDisk::write_range(File& file, const DiskOp& op, Range range) {
   }
 }
 
+void SimDisk::note_damage(FileId file) {
+  const bool of_vdis =
+      file.kind == FileKind::object || file.kind == FileKind::object_meta || file.kind == FileKind::cache;
+  if (!of_vdis) ++stats_.metadata_damage;
+}
+
 // Says ok, and the write is nowhere, or where another file's bytes should be.
 Status SimDisk::write_elsewhere(DiskOp& op) {
   if (op.file.kind == FileKind::object_meta || op.file.kind == FileKind::extents) durability.disable();
   ++stats_.injected_errors;
+  note_damage(op.file);
   if (op.file.kind == FileKind::extents) return misdirect(op);
   std::vector<FileId> others;
   for (const auto& [id, file] : files_)
@@ -522,6 +529,9 @@ DiskDone SimDisk::perform(std::uint32_t number) {
   if (slot.fails || has_failed(op.file.disk) ||
       (op.kind == DiskOp::Kind::read && !readable(op.file, op.offset, op.length))) {
     ++stats_.injected_errors;
+    // After a failed write or sync, a store cannot tell what its drive holds.
+    if (op.file.disk == 0 || !has_failed(op.file.disk))
+      op.kind == DiskOp::Kind::read ? note_damage(op.file) : void(++stats_.metadata_damage);
     done.status = Status::io_error;
     if (op.kind == DiskOp::Kind::sync && at != files_.end() && at->second.running_sync == number + 1)
       end_sync(op.file, false);
@@ -555,6 +565,7 @@ DiskDone SimDisk::perform(std::uint32_t number) {
       } else if (at->second.running_sync == number + 1) {
         if (config.lying_sync && of_store) {
           durability.disable();  // lost batches may come back, and durable ones vanish
+          ++stats_.metadata_damage;
           forget_sync(at->second);
           if (op.uncached) evict(op.file, at->second);
           break;
@@ -564,6 +575,7 @@ DiskDone SimDisk::perform(std::uint32_t number) {
         if (op.uncached && !fails) evict(op.file, at->second);
         if (fails) {
           ++stats_.injected_errors;
+          ++stats_.metadata_damage;
           done.status = Status::io_error;
         }
       }
@@ -736,6 +748,7 @@ bool SimDisk::flip_bit(FileKind kind) {
   const auto [id, number] = any_stored_page(kind);
   if (id == FileId{}) return false;
   if (kind != FileKind::object) durability.disable();
+  if (kind != FileKind::object) note_damage(id);
   const std::uint64_t bit = decisions_.choose(Site::disk_fault, page_size * 8);
   unshare(files_[id].pages[number].current);
   (*files_[id].pages[number].current)[bit / 8] ^= std::byte{1} << (bit % 8);
@@ -747,6 +760,7 @@ bool SimDisk::flip_bit(FileKind kind) {
 SimDisk::Bytes* SimDisk::stored_page(FileId id, std::uint64_t offset) {
   if (id.kind != FileKind::object) durability.disable();  // the caller damages it
   ++stats_.aimed_damage;
+  if (id.kind != FileKind::extents) note_damage(id);
   const auto file = files_.find(id);
   const Page* page = file == files_.end() ? nullptr : file->second.pages.find(offset / page_size);
   return !page || page->reads_as_zeros() ? nullptr : page->current.get();
@@ -829,6 +843,7 @@ std::shared_ptr<const SimDisk::Image> SimDisk::image() const {
 }
 
 void SimDisk::lose_last_frame(FileId id, bool zeros) {
+  note_damage(id);
   ++stats_.injected_errors;
   File& file = files_.at(id);
   const std::uint64_t size = (file.size - 1) / page_size * page_size - page_size;
@@ -840,6 +855,7 @@ void SimDisk::restore(const Image& image, bool keep_cluster_log) {
   const auto current = keep_cluster_log ? this->image() : nullptr;
   wipe();
   drives_ = image.drives;
+  ++stats_.metadata_damage;
   durability.disable();
   ++stats_.injected_errors;
   const auto add = [&](FileId id, const Image::Content& content) {

@@ -59,6 +59,7 @@ struct DiskConfig {
 
 struct DiskStats {
   std::uint64_t operations = 0, syncs = 0, injected_errors = 0, lost_sectors = 0, flipped_bits = 0, aimed_damage = 0;
+  std::uint64_t metadata_damage = 0;  // faults that may have hit more than the objects of VDIs
 };
 
 class SimDisk {
@@ -102,6 +103,7 @@ class SimDisk {
     durability.disable();
     perform_remove(file);
     ++stats_.injected_errors;
+    note_damage(file);
   }
   // The last two pages of a cluster log are gone, or read as zeros. No process may use the disk.
   void lose_last_frame(FileId file, bool zeros);
@@ -239,6 +241,7 @@ class SimDisk {
   void write_range(File& file, const DiskOp& op, Range range);
   File& file_for_write(FileId id);
   PageId any_stored_page(FileKind kind, bool any_extent = false);
+  void note_damage(FileId file);
   Status write_elsewhere(DiskOp& op);
   Status perform_write(const DiskOp& op, Range range = everything);
   void perform_remove(FileId id);

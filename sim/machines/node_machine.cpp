@@ -14,7 +14,7 @@ namespace sd::sim {
 namespace {
 constexpr std::uint32_t crash_marker = UINT32_MAX;  // of an event that ends an armed crash
 constexpr Time timer_resolution = microseconds(20);
-constexpr Time restart_after = milliseconds(500);
+constexpr Time restart_after = milliseconds(500), operator_delay = seconds(4);
 constexpr std::uint32_t most_steps_at_once = 100'000;
 constexpr std::uint32_t check_extents_every = 256;  // steps
 
@@ -129,6 +129,7 @@ void NodeMachine::die(bool power) {
   if (power) {
     ++options_.boot;
     disk.power_lost();
+    world_.circumstances.lost_volatile = true;
     world_.network.power_lost(id_);
   }
   world_.member_died();
@@ -187,6 +188,7 @@ void NodeMachine::give_seeds() {
 
 void NodeMachine::lose_disk(std::uint8_t number) {
   disk.fail_disk(number);
+  world_.circumstances.lost_volatile = true;
   disk.durability.drive_lost(number);
   if (!node_) return;
   node_->set_disk_delay(local(now()), options_.disk_patience, effects_, number);
@@ -499,8 +501,11 @@ void NodeMachine::after_step(unsigned kind, ShardIndex index) {
     if (!removed) world_.checkers->on_fatal(*this);
     ++options_.boot;  // see runtime/node/boot_mark.hpp
     die(false);
-    if (store_is_lost_ || removed) wipe();                                        // as the message tells the operator
-    world_.events.push({now() + restart_after, id_, 1, 0, EventKind::fault, 0});  // as a service manager would
+    if (store_is_lost_ || removed) wipe();  // as the message tells the operator
+    world_.circumstances.lost_volatile = true;
+    // The packaged unit does not restart after such an exit. An operator does, who is quick in scripts.
+    const Time delay = world_.config.scripted ? 0 : world_.decisions.choose(Site::unflushed, operator_delay);
+    world_.events.push({now() + restart_after + delay, id_, 1, 0, EventKind::fault, 0});
     return;
   }
   if (stopping_ && node_->stopped()) {

@@ -98,7 +98,7 @@ Cost idle_absence(Shape shape, std::uint32_t written, End end, bool of_owner = t
   shape.large_stores = true;
   Cluster c(shape);
   EXPECT_TRUE(c.write_all(0, written));
-  c.run(checkpointed);
+  c.run(milliseconds(shape.limits.kept_ms) + checkpointed);
   return c.absence(of_owner ? c.owner() : (c.owner() + 1) % shape.nodes, end);
 }
 

@@ -147,14 +147,13 @@ TEST(PlantedBugs, AWriteIsCarriedOutAgainOverALaterOne) {
   for (const SimBug bug : {SimBug::repeat_writes, SimBug::forget_origins})
     expect_caught(bug, [] {
       Scenario s({.nodes = 4, .copies = 3, .gateways = 1});
-      EXPECT_TRUE(s.write_all(0, 1));
+      EXPECT_EQ(s.wait(s.ask(OpClass::fua, 0, 0, 8)), Answer::ok);  // so the VDI has no keeper to recall
       EXPECT_EQ(s.read(3, 0, 8), Answer::ok);
       s.one_way({0}, {3});
-      const auto asked = s.ask(OpClass::write, 3, 0, 8);
+      const auto asked = s.ask(OpClass::fua, 3, 0, 8);
       s.run(milliseconds(100));
       EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
-      EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
-      EXPECT_EQ(s.flush(0), Answer::ok);
+      EXPECT_EQ(s.wait(s.ask(OpClass::fua, 0, 0, 8)), Answer::ok);
       s.cut_power({0, 1, 2});
       s.start({0, 1, 2});
       s.run(seconds(10));
@@ -188,9 +187,10 @@ TEST(PlantedBugs, AnOwnerGoesByEntriesThatAllMembersHaveLost) {
 
 // Likewise: what a disk has written since a snapshot is the snapshot's again, not a hole in the disk's own object.
 TEST(PlantedBugs, BlocksThatPowerTookAreReadFromTheDisksOwnObject) {
+  // A replay would bring the blocks back.
   expect_caught(SimBug::remember_lost_entries, []() -> std::string {
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-      Scenario s({.nodes = 4, .copies = 3, .gateways = 1, .vdis = 2, .seed = seed});
+      Scenario s({.nodes = 4, .copies = 3, .gateways = 1, .vdis = 2, .release = keepers_level - 1, .seed = seed});
       EXPECT_TRUE(s.write_all(3, 2));
       EXPECT_EQ(s.snapshot_disk(0, "t", 1), "");
       EXPECT_EQ(s.write(3, 64, 8), Answer::ok);

@@ -11,8 +11,11 @@ using Answer = Scenario::Answer;
 
 // Three nodes that store data, of which the first owns the VDI. With `gateway`, the old node is a fourth one.
 struct Cluster {
-  explicit Cluster(bool gateway = false)
-      : s({.nodes = 3u + gateway, .copies = 3, .gateways = gateway}), owner(0), old_node(gateway ? 3 : 1), new_node(2) {
+  explicit Cluster(bool gateway = false, Level release = newest_level)
+      : s({.nodes = 3u + gateway, .copies = 3, .gateways = gateway, .release = release}),
+        owner(0),
+        old_node(gateway ? 3 : 1),
+        new_node(2) {
     EXPECT_EQ(s.write(owner, 0, 8), Answer::ok);
     EXPECT_EQ(s.owner(), owner);
   }
@@ -41,8 +44,8 @@ struct Cluster {
 };
 
 // A node stalls with an unread write, and its client is replaced. `killed`: the client's connection is closed.
-std::string write_behind_a_stall(Time stall, bool killed) {
-  Cluster c;
+std::string write_behind_a_stall(Time stall, bool killed, Level release = newest_level) {
+  Cluster c(false, release);
   EXPECT_EQ(c.s.write(c.old_node, 0, 8), Answer::ok);
   EXPECT_EQ(c.s.read(c.new_node, 0, 8), Answer::ok);
   c.s.pause(c.old_node, stall);
@@ -56,8 +59,8 @@ std::string write_behind_a_stall(Time stall, bool killed) {
 }
 
 // The old gateway's write is on its way to the owner when the holder reconnects through another node.
-std::string write_overtaken_by_its_resend() {
-  Cluster c(true);
+std::string write_overtaken_by_its_resend(Level release = newest_level) {
+  Cluster c(true, release);
   EXPECT_TRUE(c.attach(c.old_node, "?exclusive=vm"));
   EXPECT_EQ(c.s.write(c.old_node, 0, 8), Answer::ok);
   c.s.one_way({c.old_node}, {c.owner});
@@ -190,8 +193,8 @@ TEST(LockedVdi, IsDestroyedOnlyByForce) {
 }
 
 // Two holders share the VDI, and one is unregistered. `delayed`: its write is on its way to the owner by then.
-std::string write_of_an_unregistered_holder(bool delayed) {
-  Cluster c(true);
+std::string write_of_an_unregistered_holder(bool delayed, Level release = newest_level) {
+  Cluster c(true, release);
   for (const char* holder : {"m~a", "m~b"}) EXPECT_EQ(c.s.order(client::VdiRegisterHolder{"vol0", holder, "g"}), "");
   EXPECT_TRUE(c.attach(c.old_node, "?exclusive=m~a") && c.attach(c.new_node, "?exclusive=m~b"));
   EXPECT_EQ(c.s.write(c.old_node, 0, 8), Answer::ok);
@@ -240,15 +243,21 @@ TEST(RegisteredHolder, KeepsItsLockThroughSnapshotResizeConversionAndRestart) {
 }
 
 #ifdef SD_SIM_BUGS
+constexpr Level no_keepers = keepers_level - 1;  // the end of a term would stop these late writes too
+
 TEST(PlantedBugs, WritesOfUnregisteredHoldersLand) {
   EXPECT_NE(with_bug(SimBug::unregistered_holder_writes, [] { return write_of_an_unregistered_holder(false); }), "");
-  EXPECT_NE(with_bug(SimBug::unregister_without_barrier, [] { return write_of_an_unregistered_holder(true); }), "");
+  EXPECT_NE(
+      with_bug(SimBug::unregister_without_barrier, [] { return write_of_an_unregistered_holder(true, no_keepers); }),
+      "");
 }
 
 TEST(PlantedBugs, WritesOfDeadClientsLand) {
-  EXPECT_NE(with_bug(SimBug::write_after_hang_up, [] { return write_behind_a_stall(milliseconds(400), true); }), "");
+  EXPECT_NE(
+      with_bug(SimBug::write_after_hang_up, [] { return write_behind_a_stall(milliseconds(400), true, no_keepers); }),
+      "");
   EXPECT_NE(with_bug(SimBug::keep_clients_when_removed, [] { return write_behind_a_stall(seconds(4), false); }), "");
-  EXPECT_NE(with_bug(SimBug::reconnect_without_barrier, write_overtaken_by_its_resend), "");
+  EXPECT_NE(with_bug(SimBug::reconnect_without_barrier, [] { return write_overtaken_by_its_resend(no_keepers); }), "");
 }
 #endif
 

@@ -11,6 +11,7 @@ namespace scenario_flush_test {
 using Answer = Scenario::Answer;
 constexpr std::uint32_t nodes = 5, objects = 256;
 constexpr std::uint32_t client = 0;
+constexpr Level without_keepers = keepers_level - 1;  // a replay would hide the planted bug
 
 // Node 1 owns the VDI. `target` is a flushed object that the client's node does not store.
 class Cluster : public Scenario {
@@ -60,8 +61,8 @@ std::string all_replicas_away(Shape shape, bool on_owner) {
   return "";
 }
 
-std::string one_away_and_one_rebooted(bool on_owner) {
-  Cluster s({.copies = 2}, on_owner);
+std::string one_away_and_one_rebooted(bool on_owner, Level release = newest_level) {
+  Cluster s({.copies = 2, .release = release}, on_owner);
   s.overwrite();
   s.kill({s.replicas[0]});
   s.cut_power({s.replicas[1]});
@@ -84,7 +85,7 @@ std::string late_strip(bool on_owner) {
       if (node != s.replicas[1]) s.start({node});
     s.run(seconds(5));
     s.reconnect(client);
-    EXPECT_NE(s.read(client, s.target * Scenario::object, 256), Answer::unknown);
+    EXPECT_NE(s.wait(s.ask(OpClass::read, client, s.target * Scenario::object, 256), seconds(35)), Answer::unknown);
     s.machine(client).order(cluster::SwitchRecovery{true});
     s.start({s.replicas[1]});
     s.until([&] { return s.redundant(); });
@@ -107,7 +108,9 @@ TEST(Flush, ThatSkipsAbsentReplicasIsCaught) {
   for (const bool on_owner : {false, true}) {
     for (const Shape& shape : shapes)
       EXPECT_THAT(with_bug(SimBug::flush_skips_absent, [&] { return all_replicas_away(shape, on_owner); }), caught);
-    EXPECT_THAT(with_bug(SimBug::flush_skips_absent, [&] { return one_away_and_one_rebooted(on_owner); }), caught);
+    EXPECT_THAT(
+        with_bug(SimBug::flush_skips_absent, [&] { return one_away_and_one_rebooted(on_owner, without_keepers); }),
+        caught);
     EXPECT_THAT(with_bug(SimBug::flush_skips_absent, [&] { return late_strip(on_owner); }), caught);
   }
 }
@@ -121,9 +124,9 @@ Scenario::Nodes index_holders(const Scenario& s) {
 }
 
 // The write's own replicas keep running.
-std::string index_loses_power() {
+std::string index_loses_power(Level release) {
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    Cluster s({.copies = 2, .seed = seed}, false);
+    Cluster s({.copies = 2, .release = release, .seed = seed}, false);
     const Scenario::Nodes holders = index_holders(s);
     do ++s.target;
     while (s.holds(holders[0], s.target) || s.holds(holders[1], s.target));
@@ -135,9 +138,9 @@ std::string index_loses_power() {
 }
 
 // The object is on the index's replicas, which lose power in turn. In between, a write reaches both.
-std::string replicas_lose_power_in_turn() {
+std::string replicas_lose_power_in_turn(Level release) {
   for (std::uint64_t seed = 1; seed <= 16; ++seed) {
-    Cluster s({.copies = 2, .seed = seed}, false);
+    Cluster s({.copies = 2, .release = release, .seed = seed}, false);
     if (s.holds_index(client) || s.holds_index(1)) continue;
     const Scenario::Nodes holders = index_holders(s);
     do ++s.target;
@@ -159,9 +162,10 @@ std::string replicas_lose_power_in_turn() {
 
 TEST(Flush, IsImpliedIfAWriteCouldOutliveItsIndexEntry) {
   for (const auto script : {index_loses_power, replicas_lose_power_in_turn}) {
-    EXPECT_EQ(script(), "");
+    EXPECT_EQ(script(newest_level), "");
 #ifdef SD_SIM_BUGS
-    EXPECT_THAT(with_bug(SimBug::never_write_through, script), testing::HasSubstr("was lost"));
+    EXPECT_THAT(with_bug(SimBug::never_write_through, [&] { return script(without_keepers); }),
+                testing::HasSubstr("was lost"));
 #endif
   }
 }
@@ -181,15 +185,16 @@ TEST(Flush, EndsWhenAReplicaReturns) {
     }
 }
 
-TEST(Flush, FailsUntilTheReplicasAreDeclaredLost) {
+TEST(Flush, WaitsUntilTheReplicasAreDeclaredLost) {
   for (const bool on_owner : {false, true}) {
     Cluster s({.copies = 2}, on_owner);
     s.overwrite();
     s.kill(s.replicas);
-    EXPECT_EQ(s.flush(client), Answer::error);
-    EXPECT_EQ(s.flush(client), Answer::error);
+    const auto flush = s.ask(OpClass::flush, client, 0, 0);
+    EXPECT_EQ(s.wait(flush, seconds(35)), Answer::pending);
     EXPECT_EQ(s.order(client::RecoverForce{}, client), "");
-    EXPECT_EQ(s.flush(client), Answer::ok);
+    EXPECT_EQ(s.wait(flush), Answer::ok) << "the write was replayed";
+    EXPECT_EQ(s.read(client, s.target * Scenario::object, 256), Answer::ok);
     EXPECT_EQ(s.trouble(), "");
   }
 }

@@ -20,7 +20,7 @@ void force_recovery(Scenario& s) {
 
 testing::AssertionResult stops_with_advice(Scenario& s) {
   s.run(seconds(30));
-  if (s.trouble().starts_with("node0 gives up") && s.trouble().contains("has replaced the cluster configuration"))
+  if (s.trouble().starts_with("node0 exits") && s.trouble().contains("has replaced the cluster configuration"))
     return testing::AssertionSuccess();
   return testing::AssertionFailure() << (s.trouble().empty() ? "it keeps running" : s.trouble());
 }

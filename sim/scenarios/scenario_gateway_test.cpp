@@ -94,7 +94,13 @@ TEST(WriteHole, IsNotLeftWhereverANodeDies) {
 
 // Each node owns a 2:1 disk, and has room for four pending writes.
 struct LittleRoom : Scenario {
-  LittleRoom() : Scenario({.nodes = 3, .copies = 2, .data_strips = 2, .vdis = 3, .limits = {.pending_updates = 4}}) {
+  explicit LittleRoom(Level release = newest_level)
+      : Scenario({.nodes = 3,
+                  .copies = 2,
+                  .data_strips = 2,
+                  .vdis = 3,
+                  .limits = {.pending_updates = 4},
+                  .release = release}) {
     for (const std::uint32_t node : {0u, 1u, 2u}) {
       EXPECT_TRUE(write_all(node, 4, node));
       EXPECT_EQ(owner(node), node);
@@ -122,7 +128,7 @@ bool owners_that_fill_their_own_room_get_on() {
 
 // Recovery is off, and an owner dies with as many writes pending as its members have room for.
 bool others_write_after_an_owner_left_the_room_full() {
-  LittleRoom s;
+  LittleRoom s(keepers_level - 1);  // the flush that ends a dead keeper's term would free the room too
   EXPECT_EQ(s.order(client::DisableRecover{}), "");
   s.one_way({1, 2}, {0});
   for (std::uint32_t index = 0; index < 4; ++index) s.write_stripe(0, index);
@@ -197,11 +203,12 @@ TEST(ForwardedWrite, ThatWasLostFailsIfOnlyASnapshotIsLeftOfItsDisk) {
 }
 
 TEST(ForwardedWrite, ThatFindsNoMemoryAtTheOwnerComesAgain) {
-  Scenario s({.nodes = 3, .copies = 3, .limits = {.forwarded_kb = 8}});
+  Scenario s({.nodes = 3, .copies = 3, .limits = {.forwarded_kb = 16}});
   ASSERT_TRUE(s.write_all(0, 1));
+  s.run(seconds(7));  // no keeper is left to recall
   s.slow_links(0, 20);
   std::vector<Scenario::Asked> writes;
-  for (std::uint32_t i = 0; i < 16; ++i) writes.push_back(s.ask(OpClass::write, 1 + i % 2, i * 8, 8));
+  for (std::uint32_t i = 0; i < 16; ++i) writes.push_back(s.ask(OpClass::fua, 1 + i % 2, i * 8, 8));
   std::uint64_t most = 0;
   EXPECT_TRUE(s.until([&] {
     most = std::max(most, s.status(0).requests);

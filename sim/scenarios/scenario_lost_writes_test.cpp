@@ -210,7 +210,8 @@ TEST(DamagedJournal, OfTheOnlyCopyWaitsForTheOperator) {
   damage_first_update(s, 0, Damage::flipped);
   s.start({0});
   reconnect(s);
-  EXPECT_EQ(s.read(0, 0, 8), Answer::error);
+  EXPECT_EQ(s.wait(s.ask(OpClass::read, 0, 0, 8), seconds(35)), Answer::pending);
+  s.reconnect(0);  // the model knows nothing of the loss that the operator accepts
   EXPECT_TRUE(reports_damage(s, 0));
   ASSERT_EQ(s.order(client::RecoverForce{}), "");
   EXPECT_TRUE(s.until([&] { return s.redundant() && !reports_damage(s, 0); })) << s.troubles();
@@ -231,6 +232,17 @@ std::string with_lost_metadata() {
 }
 
 TEST(LostMetadata, OfTheOnlyCopyGivesAnErrorInsteadOfZeros) { EXPECT_EQ(with_lost_metadata(), ""); }
+
+TEST(LostMetadata, BeforeItsSyncDoesNotStopTheNode) {
+  Scenario s({});
+  ASSERT_TRUE(s.write_all(0, 1));
+  s.run(checkpoint_time);
+  s.disk(1).config.lost_write_per_million = 1'000'000;
+  ASSERT_EQ(s.write(0, Scenario::object, 8), Answer::ok);
+  s.run(checkpoint_time);
+  EXPECT_EQ(s.machine(1).incarnations(), 1u) << s.trouble();
+  EXPECT_TRUE(s.read_all(1)) << s.trouble();
+}
 
 TEST(LostMetadata, BlocksNothingAfterItsNodeWasTheOnlyReplica) {
   Scenario s({.copies = 2, .gateways = 1, .witnesses = 1});

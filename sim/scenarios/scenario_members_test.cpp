@@ -150,10 +150,11 @@ TEST(Members, WhoeverMayHoldWhatNobodyElseHasIsWaitedForUntilItIsGivenUp) {
   ASSERT_TRUE(s.until(waits)) << s.trouble();
   EXPECT_EQ(s.state(others[0]).missing(), std::vector<NodeId>{last});
   s.reconnect(others[0]);
-  EXPECT_EQ(s.read(others[0], 0, 8), Answer::error) << "after a while somebody should know";
+  const auto read = s.ask(OpClass::read, others[0], 0, 8);
+  EXPECT_EQ(s.wait(read), Answer::pending);
   ASSERT_EQ(s.order(client::RecoverForce{false}, others[0]), "");
   ASSERT_TRUE(s.until([&] { return s.state(others[0]).missing().empty(); }));
-  EXPECT_EQ(s.read(others[0], 0, 8), Answer::ok) << "all that was written was written before the last one was alone";
+  EXPECT_EQ(s.wait(read), Answer::ok) << "all that was written was written before the last one was alone";
   EXPECT_EQ(s.settle(), "");
 }
 

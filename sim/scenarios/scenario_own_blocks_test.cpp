@@ -87,9 +87,9 @@ std::string power_fails_after_fua_writes(std::uint32_t strips) {
 }
 
 // One strip loses an unflushed write and another stays away, so peering drops it. The owner runs on.
-std::string peering_drops_a_write() {
+std::string peering_drops_a_write(Level release) {
   for (std::uint64_t seed = 1; seed <= 6; ++seed) {
-    Scenario s({.nodes = 5, .copies = 2, .data_strips = 2, .gateways = 2, .vdis = 2, .seed = seed});
+    Scenario s({.nodes = 5, .copies = 2, .data_strips = 2, .gateways = 2, .vdis = 2, .release = release, .seed = seed});
     EXPECT_TRUE(s.write_all(3, 1));
     EXPECT_EQ(s.snapshot_disk(0, "t", 1), "");
     EXPECT_EQ(s.write(3, 64, 8), Answer::ok);
@@ -106,7 +106,9 @@ std::string peering_drops_a_write() {
   return "";
 }
 
-TEST(OwnBlocks, AreForgottenWithADroppedWrite) { EXPECT_EQ(peering_drops_a_write(), ""); }
+TEST(OwnBlocks, AreForgottenWithADroppedWrite) {
+  for (const Level release : {Level{keepers_level - 1}, newest_level}) EXPECT_EQ(peering_drops_a_write(release), "");
+}
 
 // At level 4 a power loss can leave a write in a piece that stays missing. It must not appear later.
 TEST(OwnBlocks, OfAnEarlierLevelDoNotCount) {
@@ -153,7 +155,7 @@ TEST(OwnBlocks, PlantedBugsAreCaught) {
   EXPECT_NE(with_bug(SimBug::zeros_stay_shared, zeros_over_shared_blocks), "");
   EXPECT_NE(with_bug(SimBug::unsure_is_own, [] { return reads_without_a_strip(2); }), "");
   EXPECT_NE(with_bug(SimBug::widen_under_write, [] { return sectors_written_together(1); }), "");
-  EXPECT_NE(with_bug(SimBug::remember_lost_entries, peering_drops_a_write), "");
+  EXPECT_NE(with_bug(SimBug::remember_lost_entries, [] { return peering_drops_a_write(keepers_level - 1); }), "");
   EXPECT_NE(with_bug(SimBug::zero_before_entry, power_fails_during_a_trim), "");
   EXPECT_NE(with_bug(SimBug::fua_unsynced, [] { return power_fails_after_fua_writes(1); }), "");
 }

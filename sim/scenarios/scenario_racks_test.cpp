@@ -135,7 +135,7 @@ std::string join_with_a_taken_name() {
 
 TEST(Labels, ANewNodeWithATakenNameStopsAndSaysWhatWouldWork) {
   const std::string said = join_with_a_taken_name();
-  EXPECT_TRUE(said.starts_with("node3 gives up") && said.contains("'node1' belongs to the node at 10.0.0.2") &&
+  EXPECT_TRUE(said.starts_with("node3 exits") && said.contains("'node1' belongs to the node at 10.0.0.2") &&
               said.contains("--name"))
       << said;
 }

@@ -130,7 +130,7 @@ TEST(Ranges, AnObjectThatWasRecoveredOutlivesItsFirstReplicas) {
 
 // The replicas are equal, so no owner scans them. A later flush counts on the clean range.
 std::string lose_the_owner_before_a_flush() {
-  Scenario s({.nodes = 4, .copies = 3, .gateways = 1});
+  Scenario s({.nodes = 4, .copies = 3, .gateways = 1, .release = keepers_level - 1});  // no recall flushes first
   EXPECT_TRUE(s.write_all(3, 8));
   const Epoch epoch = s.state(0).epoch();
   s.kill({3});
@@ -213,7 +213,7 @@ TEST(Ranges, OtherObjectsStayPeered) {
 
 // The next machines of the VDI do not know which replicas have unflushed writes.
 std::string flush_after_idling() {
-  Scenario s({.nodes = 4, .copies = 2, .limits = {.attached_idle_ms = 100}});
+  Scenario s({.nodes = 4, .copies = 2, .limits = {.attached_idle_ms = 100, .kept_ms = 60'000}});
   EXPECT_TRUE(s.write_all(0, 8) && s.flush(0) == Answer::ok);
   s.run(seconds(10));
   for (std::uint32_t node = 0; node < 4; ++node) s.delay_syncs(node, true);
@@ -314,7 +314,7 @@ TEST(Ranges, ADriveWithOnlyCopiesTakesNoOtherObjectWithIt) {
 
 std::string flush_after_the_only_copy_has_failed() {
   constexpr std::uint32_t objects = 24;
-  Scenario s({.nodes = 3, .copies = 1, .disks = 3, .objects = objects});
+  Scenario s({.nodes = 3, .copies = 1, .disks = 3, .objects = objects, .release = keepers_level - 1});  // no replay
   EXPECT_TRUE(s.write_all(0, objects) && s.flush(0) == Answer::ok && s.write_all(0, objects));
   const Epoch epoch = s.state(0).epoch();
   s.machine(s.holds_index(1) ? 2 : 1).lose_disk(1);

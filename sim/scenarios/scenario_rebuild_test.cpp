@@ -49,7 +49,7 @@ std::string returns_as_the_same_node(const Shape& shape, unsigned cuts = 0) {
     s.cut_power({node});
     s.start({node});
   }
-  if (!s.until([&] { return s.redundant() && voters() == votes; })) return "it does not return";
+  if (!s.until([&] { return s.redundant() && voters() == votes; })) return "it does not return: " + s.trouble();
   const NodeStatus after = s.status(node);
   EXPECT_EQ(after.id, id);
   for (const DiskStatus& drive : after.disks) EXPECT_EQ(drive.state, DiskStatus::State::used) << drive.why;

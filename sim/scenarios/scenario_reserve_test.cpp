@@ -102,7 +102,7 @@ void degrade_and_recover(const Shape& shape, std::uint32_t sectors) {
   restart_each(s);
   EXPECT_EQ(s.write(0, 4096, 8), Answer::ok) << "the reserve is there for new blocks";
 
-  s.run(seconds(5));
+  s.run(limits::absence_timeout + seconds(5));  // then the log stops waiting for the unflushed writes of the lost node
   const auto written = [&] { return s.machine(0).node()->metrics(s.machine(0).local_time()).store.journal_syncs; };
   const std::uint64_t syncs = written(), epoch = s.state(0).epoch();
   s.run(seconds(30));
@@ -335,14 +335,14 @@ Answer read_after_unfinished_pull(bool for_lack_of_space, Shape shape = {}) {
   s.empty_disk(2);
   s.start({1, 2});
   s.run(seconds(40));
-  return s.read(1, 0, 8);
+  return s.wait(s.ask(OpClass::read, 1, 0, 8), seconds(35));
 }
 
 TEST(Reserve, AnInterruptedCopyCoversAnEpochAndAnExcludedOneDoesNot) {
   EXPECT_EQ(read_after_unfinished_pull(false), Answer::ok);
   EXPECT_EQ(read_after_unfinished_pull(false, {.extent_bytes = 64u << 20}), Answer::ok);
-  EXPECT_EQ(read_after_unfinished_pull(false, {.release = causes_level - 1}), Answer::error);
-  EXPECT_EQ(read_after_unfinished_pull(true), Answer::error);
+  EXPECT_EQ(read_after_unfinished_pull(false, {.release = causes_level - 1}), Answer::pending);
+  EXPECT_EQ(read_after_unfinished_pull(true), Answer::pending);
 }
 
 std::string lose_one_of_four(bool guests_first) {

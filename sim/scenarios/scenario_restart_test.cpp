@@ -53,6 +53,9 @@ TEST(Loss, OfMoreThanTheCopiesIsSaidAndNeverShownAsZeros) {
   s.wipe(4);
   std::vector<Scenario::Asked> reads;
   for (std::uint32_t i = 0; i < 16; ++i) reads.push_back(s.ask(OpClass::read, 0, i * Scenario::object, 8));
+  s.run(seconds(60));
+  for (const auto& each : reads) EXPECT_NE(s.answer(each), Answer::error) << "nothing is declared lost yet";
+  ASSERT_EQ(s.order(client::RecoverForce{}, 0), "");
   std::uint32_t good = 0;
   std::uint32_t bad = 0;
   for (const auto& each : reads) {
@@ -67,7 +70,7 @@ TEST(Loss, OfMoreThanTheCopiesIsSaidAndNeverShownAsZeros) {
 
 // The one node that has some objects is away for longer than anybody waits: those fail with an error, the others are
 // there, and so are all once it is back.
-TEST(Loss, OfTheOnlyCopiesForAWhileFailsExactlyTheirObjects) {
+TEST(Loss, OfTheOnlyCopiesForAWhileHoldsUpExactlyTheirObjects) {
   Scenario s({.nodes = 4, .copies = 1, .objects = 16, .op_timeout = seconds(100)});
   std::uint32_t owner = 0;
   while (!s.holds_index(owner)) ++owner;
@@ -79,16 +82,17 @@ TEST(Loss, OfTheOnlyCopiesForAWhileFailsExactlyTheirObjects) {
   s.kill({victim});
   std::vector<Scenario::Asked> reads;
   for (std::uint32_t i = 0; i < 16; ++i) reads.push_back(s.ask(OpClass::read, owner, i * Scenario::object, 8));
+  s.run(seconds(60));
   for (std::uint32_t i = 0; i < 16; ++i)
-    EXPECT_EQ(s.wait(reads[i], seconds(90)), concerned[i] ? Answer::error : Answer::ok)
-        << "object " << i << s.trouble();
+    EXPECT_EQ(s.answer(reads[i]), concerned[i] ? Answer::pending : Answer::ok) << "object " << i << s.trouble();
   EXPECT_TRUE(s.came_by(Probe::peering_fails_waiting));
   s.start({victim});
+  for (const auto& each : reads) EXPECT_EQ(s.wait(each), Answer::ok);
   EXPECT_EQ(s.settle(), "");
 }
 
 // The index says which objects exist. Without it nothing is zeros, and nothing is written.
-TEST(Loss, OfTheIndexForAWhileFailsTheDiskAndShowsNoZeros) {
+TEST(Loss, OfTheIndexForAWhileHoldsUpTheDiskAndShowsNoZeros) {
   Scenario s({.nodes = 5, .copies = 1, .op_timeout = seconds(100)});
   Scenario::Nodes victims;
   std::uint32_t other = 5;
@@ -103,9 +107,11 @@ TEST(Loss, OfTheIndexForAWhileFailsTheDiskAndShowsNoZeros) {
   std::vector<Scenario::Asked> asked;
   for (std::uint32_t i = 0; i < 8; ++i)
     asked.push_back(s.ask(i % 4 == 3 ? OpClass::write : OpClass::read, other, i * Scenario::object, 8));
-  for (const auto& each : asked) EXPECT_EQ(s.wait(each, seconds(90)), Answer::error) << s.trouble();
+  s.run(seconds(60));
+  for (const auto& each : asked) EXPECT_EQ(s.answer(each), Answer::pending) << s.trouble();
   EXPECT_TRUE(s.came_by(Probe::index_page_fails));
   s.start(victims);
+  for (const auto& each : asked) EXPECT_EQ(s.wait(each), Answer::ok);
   EXPECT_EQ(s.settle(), "");
 }
 

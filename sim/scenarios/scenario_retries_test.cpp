@@ -36,9 +36,11 @@ struct Cluster {
   // The gateway's request for the VDI is slower than that of `next`.
   void fail_over_to_next() {
     s.pause(gateway, milliseconds(500));
+    s.slow_links(gateway, 100);
     s.kill({owner});
     EXPECT_EQ(s.read(next, 0, 8), Answer::ok);
     EXPECT_EQ(s.owner(), next);
+    s.slow_links(gateway, 1);
   }
   std::string retry() {
     if (s.machine(owner).running()) s.kill({owner});

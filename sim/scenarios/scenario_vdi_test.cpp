@@ -35,11 +35,12 @@ TEST(GrownDisk, IsAsItWasForOpenSessionsAndWholeForNewOnes) {
   ASSERT_TRUE(s.write_all(owner, 2));
   ASSERT_EQ(s.owner(), owner);
   EXPECT_NE(s.grow_disk(0, 1, leader), "") << "it does not shrink";
+  s.run(seconds(7));  // the VDI has no keeper any more
   s.one_way({leader}, {owner});
   ASSERT_EQ(s.grow_disk(0, 5, leader), "");
   ASSERT_TRUE(
       s.until([&] { return s.state(other).find(std::string_view("vol0"))->objects() == 5; }, milliseconds(300)));
-  const auto asked = s.ask(OpClass::write, other, 4 * Scenario::object, 8);
+  const auto asked = s.ask(OpClass::fua, other, 4 * Scenario::object, 8);
   ASSERT_TRUE(s.until([&] { return s.came_by(Probe::forward_behind_end); }, milliseconds(300)));
   EXPECT_EQ(s.answer(asked), Answer::pending) << "nobody is refused what he was told of";
   s.heal_network();

@@ -8,6 +8,7 @@ namespace sd::sim {
 namespace scenario_write_cost_test {
 
 constexpr std::uint64_t writes = 32, block = limits::block_size;
+constexpr NodeLimits busy_guest{.kept_ms = 60'000};  // its node stays the keeper, so the cluster log is idle
 
 struct Cost {
   std::uint64_t requests = 0;  // from the owner to replicas, each with one reply
@@ -51,7 +52,7 @@ void expect_payload(const Cost& cost, std::uint64_t payload) {
 }
 
 TEST(WriteCost, OneRequestAndOneRecordPerReplicaAndNoSync) {
-  Scenario s({.nodes = 3, .copies = 3});
+  Scenario s({.nodes = 3, .copies = 3, .limits = busy_guest});
   ASSERT_TRUE(s.write_all(0, 1));
   ASSERT_EQ(s.flush(0), Scenario::Answer::ok);
   const Cost cost = cost_of(s, [&] { write_blocks(s, 8, false); });
@@ -62,7 +63,7 @@ TEST(WriteCost, OneRequestAndOneRecordPerReplicaAndNoSync) {
 }
 
 TEST(WriteCost, AFlushIsOneSyncPerReplica) {
-  Scenario s({.nodes = 5, .copies = 3});
+  Scenario s({.nodes = 5, .copies = 3, .limits = busy_guest});
   ASSERT_TRUE(s.write_all(0, 1));
   ASSERT_EQ(s.flush(0), Scenario::Answer::ok);
   // Simulated nodes let even 4 KB bypass the journal if the range is empty. The object file is then synced too.

@@ -12,6 +12,7 @@
 #include "apps/dog/guests/qemu_nbd.hpp"
 #include "core/services/http/json.hpp"
 #include "runtime/backup/file_io.hpp"
+#include "runtime/backup/write_run.hpp"
 
 namespace sd::dog {
 
@@ -122,8 +123,9 @@ std::uint64_t examine_image(const QemuImage& image, bool allow_backing) {
 
 void copy_image_to_vdi(const Options& options, Client& client, const QemuImage& image, const std::string& vdi) {
   const NbdAccess nbd(options, client, vdi);
+  const backup::WriteRun run(client, vdi);
   convert_by_nbd(nbd, {"-n", "--target-image-opts", "-f", image.format, image.path, nbd.image_options()});
-  client.call_until_done(client::VdiFlush{vdi});  // qemu-img convert does not flush
+  run.flush(client);  // qemu-img convert does not flush
 }
 
 void copy_vdi_to_image(const Options& options, Client& client, const std::string& vdi, const QemuImage& image) {

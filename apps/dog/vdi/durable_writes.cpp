@@ -21,11 +21,11 @@ CLI::Option* add_durable_writes_option(CLI::App* command, std::optional<bool>& o
 
 void expect_durable_writes(Client& client, std::optional<bool> on) {
   if (!on || !cluster_report(client).formatted) return;
-  if (client.report<client::UpgradeReport>(client::UpgradeStatus{}).level < cluster::durable_writes_level)
+  if (client.report<client::UpgradeReport>(client::UpgradeStatus{}).level < durable_writes_level)
     throw CommandError(exit_code::failed,
                        fmt::format("--durable-writes needs format level {}: upgrade all nodes, then run `dog upgrade "
                                    "finalize`",
-                                   cluster::durable_writes_level));
+                                   durable_writes_level));
 }
 
 std::string durable_writes_text(const client::VdiDetailsEntry& vdi) {

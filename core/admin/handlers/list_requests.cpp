@@ -21,6 +21,7 @@ static VdiEntry listed_entry(const cluster::State& state, const cluster::Vdi& vd
   }
   entry.snapshot = vdi.frozen != 0;
   entry.taken = vdi.known_as;
+  entry.write_losses = cluster::keeper_of(state, vdi.known_as).lost_through;
   entry.ready = !entry.snapshot || vdi.sealed;
   if (vdi.lock.held()) {
     const cluster::Member* holder = state.member(vdi.lock.node);

@@ -25,7 +25,7 @@ bool is_count(unsigned replicas) { return replicas != 0 && replicas != cluster::
 
 std::string min_copies_level_problem(unsigned replicas, Level level) {
   const bool is_auto = replicas == cluster::auto_min_copies;
-  const Level needed = is_auto ? cluster::auto_min_copies_level : min_copies_level;
+  const Level needed = is_auto ? auto_min_copies_level : min_copies_level;
   if (level >= needed) return {};
   return (is_auto ? "--min-copies auto needs format level " : "--min-copies needs format level ") +
          std::to_string(needed) + ": upgrade all nodes, then run `dog upgrade finalize`";

@@ -34,7 +34,7 @@ replication::Limits replication_limits(const NodeOptions& options, ShardIndex sh
 VdiShard::VdiShard(const NodeOptions& options, const cluster::State& state, const cluster::Placement& placement,
                    BufferPool& pool, Router& router, Uplink& uplink)
     : nbd(*this, locks, pool, nbd_options(options), options.nbd_memory, options.nbd_patience),
-      guests(*this, locks, pool, options.vhost_sockets, options.nbd_memory / 2),
+      guests(*this, locks, pool, options.vhost_sockets, options.nbd_memory / 2, options.vhost_timeout),
       latency(std::min(options.lease / 3, seconds(1))),
       options_(options),
       state_(state),
@@ -55,6 +55,9 @@ void VdiShard::open(const shard_message::Start& start) {
     cache_ = options_.cache_in_file ? std::make_unique<BlockCache>(bytes, pool_) : std::make_unique<BlockCache>(bytes);
   gateway_ = std::make_unique<Gateway>(self, incarnation, pool_, state_, placement_,
                                        replication_limits(options_, shares), cache_.get(), &router_.map);
+  const keeper::Limits kept{(options_.limits.kept_kb << 10) / shares, milliseconds(options_.limits.kept_ms),
+                            milliseconds(options_.limits.shared_ms)};
+  keepers_ = std::make_unique<keeper::Keepers>(self, incarnation, state_, kept, keeper_host_, keeper_fx_);
   throttle_ = std::make_unique<qos::Throttle>(incarnation, state_);
   permits_ = std::make_unique<qos::Permits>(self, state_, [this](Vid vid) { return gateway_->is_released(vid); });
   shares_ = std::make_unique<qos::FairShare>(self, state_, options_.fair_shares, router_.map.here());
@@ -70,6 +73,7 @@ void VdiShard::set_serving(bool serving) {
 
 void VdiShard::on_state() {
   gateway_->on_state(now_, gateway_fx_);
+  keepers_->on_state(now_);
   follow_limits();
   counters_.forget_deleted(state_);
 }
@@ -84,6 +88,7 @@ void VdiShard::stop(StreamEffects& fx) {
   locks.stop(now_);
   nbd.stop(now_, fx);
   guests.stop(now_, fx);
+  keepers_->stop(now_);
 }
 
 bool VdiShard::recover(bool adopt) { return gateway_->recover(now_, recovery_budget, adopt, gateway_fx_); }
@@ -109,6 +114,7 @@ void VdiShard::tick_fronts(StreamEffects& fx) {
   resolve_clients(fx);
   guests.tick(now_, fx);
   locks.tick(now_);
+  keepers_->tick(now_);
   if (cache_ && cache_->file()) cache_->file()->tick(now_);
 }
 
@@ -191,8 +197,14 @@ bool VdiShard::carry_answers(Effects& fx) {
   for (const Oid oid : gateway_fx_.volume.unreadable)
     if (const cluster::NoteDamage note{oid.value}; has_effect(state_, note)) gateway_fx_.proposals.push_back(note);
   gateway_fx_.volume.unreadable.clear();
-  if (gateway_fx_.done.empty() && gateway_fx_.proposals.empty()) return false;
+  for (LogLine& line : keeper_fx_.log) fx.log.push_back(std::move(line));
+  keeper_fx_.log.clear();
+  if (gateway_fx_.done.empty() && keeper_fx_.done.empty() && gateway_fx_.proposals.empty()) return false;
   carried_.done.swap(gateway_fx_.done);
+  for (IoDone& done : carried_.done)
+    if (keepers_->on_done(now_, done)) on_done(std::move(done), fx);
+  carried_.done.clear();
+  carried_.done.swap(keeper_fx_.done);
   for (IoDone& done : carried_.done) on_done(std::move(done), fx);
   carried_.done.clear();
   for (auto& body : gateway_fx_.proposals) uplink_.suggest(std::move(body));
@@ -220,7 +232,8 @@ std::string_view VdiShard::check_state() const {
   nbd.check_invariants();
   guests.check_invariants();
   if (!gateway_) return {};
-  for (const std::string_view broken : {gateway_->check_state(), throttle_->check_state(), shares_->check_state()})
+  for (const std::string_view broken :
+       {gateway_->check_state(), keepers_->check_state(), throttle_->check_state(), shares_->check_state()})
     if (!broken.empty()) return broken;
   return {};
 }

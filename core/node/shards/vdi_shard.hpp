@@ -1,11 +1,12 @@
 // The VDIs of one shard, from their clients' connections to the requests for replicas: fronts, locks, I/O limits,
-// gateway and cache. The Node has one, and so has each Worker.
+// keepers, gateway and cache. The Node has one, and so has each Worker.
 //
 // After any input, call the `carry_` functions until all return false.
 #pragma once
 #include "core/front/nbd_front.hpp"
 #include "core/front/vhost_front.hpp"
 #include "core/gateway/gateway.hpp"
+#include "core/keeper/keepers.hpp"
 #include "core/node/io_counters.hpp"
 #include "core/node/latency_watch.hpp"
 #include "core/node/shards/router.hpp"
@@ -89,13 +90,16 @@ class VdiShard final : public front::Host {
   void abandon(const front::Requester& front, StreamId stream) override;
   bool is_throttled(std::uint64_t known_as) const override { return throttle_->is_throttled(now_, known_as); }
   bool is_here(const cluster::Vdi& vdi) override { return router_.map.is_here(vdi); }
+  bool may_stall(const cluster::Vdi& vdi) override { return stalls_.may_stall(vdi); }
 
   // --- What is so
 
   bool serving() const { return serving_; }
   bool stopping() const { return stopping_; }
   bool is_pacing() const { return shares_ && shares_->is_pacing(); }
-  std::size_t requests() const { return gateway_->under_way() + throttle_->waiting(); }
+  std::size_t requests() const { return gateway_->under_way() + throttle_->waiting() + keepers_->held(); }
+  // Of a stopping node: the log has all that it needs to know.
+  bool may_leave() const { return locks.settled() && keepers_->has_resigned(); }
   const Gateway& gateway() const { return *gateway_; }
   const IoCounters& counters() const { return counters_; }
   IoCounters& counters() { return counters_; }
@@ -110,6 +114,17 @@ class VdiShard final : public front::Host {
   LatencyWatch latency;
 
  private:
+  struct KeeperHost final : keeper::Host {
+    explicit KeeperHost(VdiShard& of) : shard(of) {}
+    void send(std::uint64_t id, IoRequest&& io) override {
+      shard.gateway_->submit(shard.now_, id, std::move(io), shard.gateway_fx_);
+    }
+    void abandon(std::uint64_t id) override { shard.gateway_->abandon(id, shard.gateway_fx_); }
+    void suggest(cluster::CommandBody command) override { shard.gateway_fx_.proposals.push_back(std::move(command)); }
+    bool is_here(const cluster::Vdi& vdi) override { return shard.is_here(vdi); }
+    VdiShard& shard;
+  };
+
   // vdi_shard_requests.cpp
   void start_permitted(std::uint64_t ticket, IoRequest&& io);
   void on_done(IoDone&& done, StreamEffects& fx);
@@ -129,6 +144,10 @@ class VdiShard final : public front::Host {
   bool serving_ = false, stopping_ = false;
   std::unique_ptr<BlockCache> cache_;
   std::unique_ptr<Gateway> gateway_;
+  KeeperHost keeper_host_{*this};
+  keeper::Effects keeper_fx_;
+  std::unique_ptr<keeper::Keepers> keepers_;
+  cluster::Stalls stalls_{state_, placement_};
   std::unique_ptr<qos::Throttle> throttle_;
   std::unique_ptr<qos::Permits> permits_;
   std::unique_ptr<qos::FairShare> shares_;

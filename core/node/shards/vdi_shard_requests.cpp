@@ -1,4 +1,5 @@
-// The path of a client's request from its front to the gateway: the VDI's limit, then its fair share (core/qos).
+// The path of a client's request from its front to the gateway: the VDI's limit, its fair share (core/qos), and its
+// keeper (core/keeper).
 #include "core/node/shards/vdi_shard.hpp"
 
 namespace sd {
@@ -20,7 +21,7 @@ std::uint64_t VdiShard::submit(const front::Ticket& ticket, IoRequest&& io) {
 
 void VdiShard::start_permitted(std::uint64_t ticket, IoRequest&& io) {
   if (const std::uint64_t started = shares_->admit(now_, ticket, io, qos_fx_); started != 0)
-    gateway_->submit(now_, started, std::move(io), gateway_fx_);
+    keepers_->submit(now_, started, std::move(io));
 }
 
 void VdiShard::on_done(IoDone&& done, StreamEffects& fx) {
@@ -40,7 +41,7 @@ void VdiShard::abandon(const front::Requester& front, StreamId stream) {
   tickets_.each([&](std::uint64_t number, const front::Ticket& ticket) {
     if (ticket.front != &front || ticket.stream != stream) return;
     if (!throttle_->abandon(ticket.disk, number, qos_fx_))
-      for (const std::uint64_t started : shares_->abandon(number, qos_fx_)) gateway_->abandon(started, gateway_fx_);
+      for (const std::uint64_t started : shares_->abandon(number, qos_fx_)) keepers_->abandon(started);
     carry_limits();
   });
 }
@@ -90,9 +91,9 @@ void VdiShard::carry_limits() {
   qos_fx_.permitted.clear();
   for (const std::uint64_t known_as : qos_fx_.at_limit) shares_->on_limit_reached(now_, known_as);
   qos_fx_.at_limit.clear();
-  for (auto& [ticket, io] : qos_fx_.pieces) gateway_->submit(now_, ticket, std::move(io), gateway_fx_);
+  for (auto& [ticket, io] : qos_fx_.pieces) keepers_->submit(now_, ticket, std::move(io));
   qos_fx_.pieces.clear();
-  for (const std::uint64_t ticket : qos_fx_.dropped) gateway_fx_.done.push_back({ticket, Status::unavailable, {}});
+  for (const std::uint64_t ticket : qos_fx_.dropped) keeper_fx_.done.push_back({ticket, Status::unavailable, {}});
   qos_fx_.dropped.clear();
   for (const Vid vid : qos_fx_.unowned)
     if (serving_) ask_for_ownership(*state_.find(vid));

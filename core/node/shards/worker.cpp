@@ -71,7 +71,7 @@ void Worker::send_summary() {
   auto summary = std::make_unique<ShardSummary>();
   summary->update = update_;
   summary->applied = state_.applied;
-  summary->may_leave = vdis_.stopping() && vdis_.locks.settled();
+  summary->may_leave = vdis_.stopping() && vdis_.may_leave();
   summary->handovers = vdis_.gateway().handovers();
   summary->counts = vdis_.counts();
   summary->clients = vdis_.clients();

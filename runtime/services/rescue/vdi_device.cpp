@@ -46,7 +46,7 @@ Status VdiDevice::write(std::span<const Piece> pieces) {
 }
 
 Status VdiDevice::flush() {
-  return attempt([&] { cluster_.call(client::VdiFlush{vdi_.name}); });
+  return attempt([&] { run_.flush(cluster_); });
 }
 
 Status VdiDevice::trim(std::uint64_t offset, std::uint64_t length) {

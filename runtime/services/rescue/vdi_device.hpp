@@ -4,7 +4,7 @@
 #include <functional>
 #include <string>
 
-#include "runtime/backup/vdi_client.hpp"
+#include "runtime/backup/write_run.hpp"
 #include "runtime/services/env/block_device.hpp"
 
 namespace sd::rescue {
@@ -12,7 +12,7 @@ namespace sd::rescue {
 class VdiDevice final : public catalog::BlockDevice {
  public:
   VdiDevice(backup::VdiClient& cluster, const std::string& name)
-      : cluster_(cluster), vdi_(backup::find_vdi(cluster, name)) {}
+      : cluster_(cluster), vdi_(backup::find_vdi(cluster, name)), run_(cluster, name) {}
 
   std::uint64_t size() const override { return vdi_.size; }
   Status read(std::uint64_t offset, std::span<std::byte> to) override;
@@ -27,6 +27,7 @@ class VdiDevice final : public catalog::BlockDevice {
 
   backup::VdiClient& cluster_;
   client::VdiEntry vdi_;
+  backup::WriteRun run_;
   std::exception_ptr failure_;
 };
 
