@@ -20,9 +20,11 @@ SPECIAL = "chaos dpdk vm libvirt release-upgrade quickstart package kubernetes".
 # These do not depend on the build, so they are not repeated with the release build.
 TOOLING = TESTS / "tooling"
 # Their tests need a guest or Kubernetes, and run in "pytest, guests" and "test-kubernetes".
-ONLY_MARKED = ("map_test", "chart_test", "node_test")
+ONLY_MARKED = ("map_test", "power_test", "chart_test", "node_test")
 NEEDS_ALL_PROGRAMS = ("test-docs", "test-interface", "controller_test")  # the CSI driver or the manual pages
 BUSY = ("test-flood", "test-docs")
+# A new mount namespace of another test would keep their file systems mounted.
+ALONE = ("boot_mark_test", "hung_drive_test")
 
 
 def script(name: str) -> Path:
@@ -52,7 +54,7 @@ def each_test() -> Iterator[Step]:
         if path.stem.endswith("_test"):
             name = f"pytest {path.parent.name}/{path.stem.removesuffix('_test')}"
             command = f"{PYTEST} {path} -m 'not long and not kubernetes'"
-        load = Load.BUSY_NODES if path.stem in BUSY else Load.NODES
+        load = Load.BUSY_NODES if path.stem in BUSY else Load.ALONE if path.stem in ALONE else Load.NODES
         yield real(name, command, "sim", load, ("build sim, the rest",) if path.stem in NEEDS_ALL_PROGRAMS else ())
         if path.parent != TOOLING:
             yield real(f"{name}, release", command, "release", load)
@@ -108,7 +110,7 @@ def other_systems() -> Iterator[Step]:
             yield busy(f"test-{name}, QEMU {qemu}, Linux {linux}", f"SD_GUEST_QEMU={qemu} SD_GUEST_LINUX={linux} "
                        f"{script(name)} {options.get(name, '--long')}")
         yield busy(f"test-libvirt, Linux {linux}", f"SD_GUEST_LINUX={linux} {script('libvirt')}")  # the host's QEMU
-    yield busy("pytest, guests", f"{PYTEST} {TESTS} -m long")
+    yield real("pytest, guests", f"{PYTEST} {TESTS} -m long", "release", Load.ALONE)
     yield real("test-kubernetes", script("kubernetes"), "release", Load.ALONE)
     yield busy("test-kubernetes, Linux 6.12",
                f"SD_GUEST_QEMU=10 SD_GUEST_LINUX=6.12 {script('kubernetes')} --only node_test")

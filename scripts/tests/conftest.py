@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+import loop_devices
+import racks
 from local_cluster import BINARIES, LIGHT, Cluster, Node, private_cluster
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
@@ -39,3 +41,11 @@ def cluster_key(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Path:
     subprocess.run([BINARIES / "dog", "security", "key", key], check=True)
     monkeypatch.setenv("SHEEPDOG_CLUSTER_KEY", str(key))
     return key
+
+
+@pytest.fixture
+def rack(cluster: Cluster) -> Iterator[racks.Rack]:
+    if not loop_devices.AVAILABLE:
+        pytest.skip("needs root and loop devices")
+    with racks.started(cluster) as made:
+        yield made

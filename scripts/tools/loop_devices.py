@@ -32,13 +32,17 @@ def attached(image: Path) -> Iterator[Path]:
 
 @contextlib.contextmanager
 def mounted(image: Path, directory: Path) -> Iterator[Path]:
+    """On a new loop device. A mount namespace of another test may keep an earlier mount alive, with nothing dirty."""
     directory.mkdir(exist_ok=True)
-    run("mount", "-o", "loop", image, directory)
-    try:
-        yield directory
-    finally:
-        wait_until(f"{directory} to be unused",
-                   lambda: subprocess.run(["umount", directory], capture_output=True, check=False).returncode == 0)
+    with attached(image) as device:
+        run("mount", device, directory)
+        try:
+            yield directory
+        finally:
+            subprocess.run(["sync", "--file-system", directory], capture_output=True, check=False)
+            wait_until(f"{directory} to be unused",
+                       lambda: subprocess.run(["umount", directory], capture_output=True, check=False).returncode == 0)
+            run("blockdev", "--flushbufs", device)
 
 
 @contextlib.contextmanager

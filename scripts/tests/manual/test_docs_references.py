@@ -35,7 +35,7 @@ def missing_pages(root):
 
 def wrong_check_codes(root):
     page, source = Page(root, "docs/troubleshooting.md"), "core/health"
-    files = [path for path in (root / source).glob("*.cpp") if not path.stem.endswith("_test")]
+    files = [path for path in (root / source).glob("*.[ch]pp") if not path.stem.endswith("_test")]
     code = r"[A-Z]{4,}|[A-Z]+(?:_[A-Z]+)+"
     reported = {name for path in files for name in re.findall(f'"({code})"', path.read_text())}
     reported |= set(re.findall(r'"(SERVICE_[A-Z]+)"', (root / "apps/dog/services/commands_catalog.cpp").read_text()))
