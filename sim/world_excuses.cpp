@@ -24,10 +24,13 @@ std::uint32_t spare_copies_of(const cluster::State& state) {
   return least;
 }
 
-// It has taken all writes of the history.
-bool is_current(const cluster::State& state, NodeId node) {
+// It has taken all writes of the history. The log can still list a node as up that has restarted and not joined yet.
+bool is_current(const cluster::State& state, const NodeMachine& machine) {
+  if (!machine.running()) return false;
+  const Node::Standing node = machine.standing();
+  if (!node.serving && !state.is_up(node.id, machine.node()->status(machine.local_time()).incarnation)) return false;
   return std::ranges::all_of(state.epochs, [&](const cluster::EpochRecord& epoch) {
-    const auto at = std::ranges::find(epoch.members, node, &cluster::RingMember::id);
+    const auto at = std::ranges::find(epoch.members, node.id, &cluster::RingMember::id);
     return at != epoch.members.end() && at->up;
   });
 }
@@ -59,9 +62,7 @@ void World::watch_circumstances() {
   auto absent = static_cast<std::uint32_t>(std::popcount(circumstances.struck & costs_a_copy));
   for (std::uint32_t node = 0; node < config.nodes; ++node) {
     if (nodes[node]->disk.config.capacity != config.disk.capacity) circumstances.note_shortage(now);
-    if (node >= config.nodes - config.gateways ||
-        (nodes[node]->running() && is_current(state, nodes[node]->standing().id)))
-      continue;
+    if (node >= config.nodes - config.gateways || is_current(state, *nodes[node])) continue;
     circumstances.damage.note_absent(node, now, now + milliseconds(100));
     ++absent;
   }
