@@ -32,6 +32,8 @@ Copying::Next Copying::take_over(NodeId from, const Request& repeated) {
   from_ = from;
   request_.id = repeated.id;
   request_.asker = repeated.asker;
+  // The owner allows the reserve after a first attempt has failed. This job may stem from a duplicate of that attempt.
+  if (!repeated.keep_reserve) request_.keep_reserve = claims_by_chunk_ = false;
   // A client waits for it now.
   if (repeated.background || !std::exchange(request_.background, false) || !throttled_) return {};
   return go_on();

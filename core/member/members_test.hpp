@@ -72,6 +72,7 @@ class Members {
 
   std::size_t unreadable(NodeId id) const { return members_.at(id)->replica->unreadable(); }
   void set_rate(std::uint64_t rate) { state_.recovery_rates = {rate, rate}; }
+  void keep_free(NodeId id, std::uint64_t bytes) { members_.at(id)->replica->keep_free(bytes); }
   void set_level(Level level) { state_.level = level; }
   void set_size(std::uint64_t size) { state_.vdis.at(1).size = size; }
   void begin_generation() { ++state_.vdis.at(1).owner_index; }

@@ -141,6 +141,18 @@ TEST(LostDisk, APullOfChangesDoesNotCompleteACopyThatHasVanished) {
   EXPECT_TRUE(m.at(2).query(oid).info.incomplete);
 }
 
+TEST(Reserve, APullThatMayUseItTakesOverOneThatMayNot) {
+  Members m(2);
+  prepare(m, 1, 1);
+  m.at(2).store->set_space(1u << 30, 1u << 30);
+  m.keep_free(2, 1u << 30);
+  ObjectRequest sparing = pull_from(1, {});
+  sparing.keep_reserve = true;
+  EXPECT_EQ(m.ask(2, sparing).status, Status::no_space);
+  m.send(2, sparing);  // a duplicate
+  EXPECT_EQ(m.ask(2, pull_from(1, {})).status, Status::ok);
+}
+
 ObjectRequest exclusion_at(Version version) {
   ObjectRequest request;
   request.op = ObjectRequest::Op::exclude;
