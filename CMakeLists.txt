@@ -182,7 +182,7 @@ sd_folder(core_cluster core/cluster O2 core_access core_base core_ring core_wire
 sd_folder(core_store core/store O2 core_base core_file_io)
 sd_folder(core_replication core/replication O2 core_base core_cluster core_ec core_peer core_ring)
 sd_folder(core_drives core/drives O2 core_base core_ring core_store)
-sd_folder(core_member core/member O2 core_base core_cluster core_drives core_ec core_peer core_store)
+sd_folder(core_member core/member O2 core_base core_cluster core_drives core_ec core_peer core_replication core_store)
 sd_folder(core_background core/background O2 core_base core_cluster core_drives core_peer)
 sd_folder(core_volume core/volume O2 core_base core_cluster core_ec core_file_io core_peer core_replication)
 sd_folder(core_recovery core/recovery O2 core_base core_cluster core_peer core_replication)

@@ -396,7 +396,8 @@ class World {
     say(relayed);
   }
   void say_about_rebuilds_or_shards() {
-    switch (fill_.byte() % 4) {
+    switch (fill_.byte() % 5) {
+      case 4: return say_some<peer::LogReplaced>();
       case 0: return say_some<peer::LogLost>();
       case 1: return say_some<peer::LogWrittenOff>();
       case 2: return say_some<peer::NotAMember>();

@@ -85,7 +85,8 @@ class Backend {
   virtual std::uint64_t wall_s() const { return state().clock.wall_s; }  // by the clock of this node
   virtual Random& random() = 0;
   // For an operator who has lost the majority of the voters for good: this node goes on alone. Empty, or why not.
-  virtual std::string force_new_configuration() { return "not possible here"; }
+  virtual std::string force_new_configuration(std::vector<NodeId> /*survivors*/) { return "not possible here"; }
+  virtual std::vector<Endpoint> known_nodes() const { return {}; }                // see ControlPlane
   virtual std::vector<NodeId> voters() const { return {}; }                       // of the cluster log
   virtual std::vector<NodeId> unreachable_voters() const { return {}; }           // while there is no leader
   virtual std::vector<NodeId> gone_members() const { return {}; }                 // up, and nobody listens there

@@ -52,6 +52,17 @@ std::vector<std::string> waits_for(const Backend& backend) {
   return addresses;
 }
 
+std::vector<MissingDrives> missing_drives(const cluster::State& state) {
+  std::vector<MissingDrives> all;
+  for (const auto& [node, loss] : state.storage_losses) {
+    const std::vector<cluster::MissingDrive>& missing = loss.missing.drives;
+    if (!state.is_up(node) || missing.empty() || cluster::are_declared_lost(state, node, missing)) continue;
+    MissingDrives& of_node = all.emplace_back(MissingDrives{node, {}, loss.drives, loss.writes_through != 0});
+    for (const auto& [id, last_used] : missing) of_node.drives.push_back({id, last_used});
+  }
+  return all;
+}
+
 std::string zone_shortage(const cluster::State& state, const cluster::Pool& pool, Redundancy wanted) {
   std::string text;
   for (const cluster::Cause& cause : causes_of_degradation(state, pool, wanted, cluster::Horizon::after_recovery))

@@ -25,6 +25,7 @@ std::size_t nodes_known_up(const ClusterReport& report);
 std::vector<SdNode> node_list(const cluster::State& state, const NodeStatus& status);
 // Addresses of those without whom the cluster, or some of its data, cannot go on.
 std::vector<std::string> waits_for(const Backend& backend);
+std::vector<MissingDrives> missing_drives(const cluster::State& state);
 // For people: 10.0.0.9 before 10.0.0.10. Of those that had an address one after the other, the one that is up is first.
 void sort_by_address(std::vector<NodeEntry>& nodes);
 

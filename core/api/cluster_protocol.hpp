@@ -25,6 +25,27 @@ struct RecoverForce {  // -> Success
   // the majority of the voters is lost too: this node alone goes on, under a new cluster log
   bool new_configuration = false;
   static void fields(auto& s, auto&& f) { f(s.new_configuration); }
+  std::vector<std::uint64_t> survivors = {};  // with it: the nodes that will rejoin. From disasters_level on
+  static void tagged_fields(auto& s, auto& f) { f.at(2)(s.survivors); }
+};
+// The drives that a running node misses, and that are not declared lost.
+struct MissingDrives {
+  struct Drive {  // as cluster::MissingDrive
+    std::uint64_t id = 0, last_used = 0;
+    static void fields(auto& s, auto&& f) { f(s.id, s.last_used); }
+  };
+  std::uint64_t node = 0;
+  std::vector<Drive> drives = {};
+  std::string paths = {};        // for messages; empty if none is known
+  bool node_is_damaged = false;  // it may also have lost flushed writes on its other drives
+  static void fields(auto& s, auto&& f) { f(s.node, s.drives, s.paths, s.node_is_damaged); }
+};
+struct DeclareLoss {  // -> Success; as cluster::DeclareLoss
+  static constexpr std::uint32_t number = 1670;
+  std::vector<std::uint64_t> nodes = {};
+  std::vector<MissingDrives> drives = {};
+  bool damaged = false;
+  static void fields(auto& s, auto&& f) { f(s.nodes, s.drives, s.damaged); }
 };
 struct SetThrottle {  // -> Success; of every node
   static constexpr std::uint32_t number = 1031;
@@ -81,6 +102,8 @@ struct ClusterReport {
     f(s.formatted, s.shut_down, s.uuid, s.copies, s.policy, s.epoch, s.clean_epoch, s.vdis, s.vdi_bytes, s.node,
       s.leader, s.term, s.serving, s.trouble, s.nodes, s.grace_ms, s.waits_for, s.recovery_off, s.starting);
   }
+  std::vector<MissingDrives> missing_drives = {};
+  static void tagged_fields(auto& s, auto& f) { f.at(30)(s.missing_drives); }
 };
 // Levels are those of core/base/level.hpp.
 struct MemberLevel {

@@ -135,6 +135,9 @@ struct NodeReport {
   std::uint32_t data_plane_nodes = 0;
   std::uint64_t cache_size = 0, cache_used = 0, cache_hit = 0, cache_missed = 0;
   std::uint64_t space_reserved = 0, space_for_guests = 0;
+  std::uint64_t group = 0, last_term = 0;
+  std::uint8_t stored_level = 0;
+  std::vector<std::string> known_nodes;  // addresses; only while there is no leader
   static void fields(auto& s, auto&& f) {
     f(s.id, s.incarnation, s.address, s.zone, s.vnodes, s.open, s.member, s.has_lease, s.serving, s.leader, s.leader_id,
       s.term, s.commit_index, s.applied_index, s.last_index, s.epoch, s.objects, s.journal_used, s.dirty_bytes,
@@ -146,6 +149,7 @@ struct NodeReport {
   static void tagged_fields(auto& s, auto& f) {
     f.at(60)(s.space_reserved);
     f.at(61)(s.space_for_guests);
+    f.at(62)(s.group, s.last_term, s.stored_level, s.known_nodes);
   }
 };
 // Not a field of NodeReport: released monitors reject a NodeReport that has grown.

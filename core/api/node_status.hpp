@@ -75,6 +75,8 @@ struct NodeStatus {
   std::vector<NodeId> voters;
   NodeId leader_id = 0;
   std::uint64_t term = 0, commit_index = 0, applied_index = 0, last_index = 0;
+  std::uint64_t group = 0, last_term = 0;  // of the cluster log, and of its last entry
+  Level stored_level = first_level;        // of the cluster; known also before the log is applied
   std::uint64_t objects = 0, journal_used = 0, dirty_bytes = 0;
   std::vector<DiskStatus> disks;
   bool lost_writes = false;       // a journal was damaged, and the objects are not all checked against other nodes yet

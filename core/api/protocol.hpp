@@ -62,7 +62,7 @@ using SdRequest =
           MirrorJobs, MirrorReport, MirrorHello, MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance,
           NodeLabelList, PoolList, PoolSet, PoolDelete, VdiSet, SetScrubPeriod, MirrorChanges, MirrorRepairs,
           MirrorStored, MirrorCheckedWrite, MirrorDigestBlocks, MirrorErase, MirrorSeed, MirrorBlockDigests, MirrorRead,
-          MirrorRefill, VdiRegisterHolder, VdiUnregisterHolder, VdiRange>;
+          MirrorRefill, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

@@ -338,12 +338,12 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
   switch (candidate.step) {
     case Candidate::Step::look:
       if (!reply.exists || candidate.why == Why::own_index) break;
-      if (candidate.why == Why::orphan && reply.newest().log_index() >= candidate.generation &&
+      candidate.info.version = reply.newest().is_marker() ? Version{} : reply.newest();
+      if (candidate.why == Why::orphan && candidate.info.version.log_index() >= candidate.generation &&
           !SD_BUG(collect_copies)) {
         again_ = true;
         break;
       }
-      candidate.info.version = reply.newest();
       candidate.info.incomplete = reply.incomplete;
       if (candidate.why == Why::orphan && state_.level >= trim_level && state_.find(oid.vid())) {
         candidate.left = index_members(Oid::index_object(oid.vid(), oid.index() / limits::index_entries_per_object));

@@ -103,6 +103,8 @@ struct Version {
   }
   constexpr std::uint64_t log_index() const { return generation >> round_bits; }
   constexpr std::uint32_t round() const { return static_cast<std::uint32_t>(generation & ((1u << round_bits) - 1)); }
+  // Of a copy that is excluded from the writes of this generation. Writes are numbered from 1.
+  constexpr bool is_marker() const { return generation != 0 && sequence == 0; }
 
   friend constexpr auto operator<=>(const Version&, const Version&) = default;
 };

@@ -162,6 +162,10 @@
   X(pull_all_at_once, "all members that are behind copy at one time, though only one has what counts")                \
   X(move_unflushed, "an object leaves a disk before it is durable on the next")                                       \
   X(check_compares_nothing, "a check of a disk takes copies for equal whose checksums are right")                     \
+  X(old_copy_outranks_marker, "the copy on a drive that is taken back replaces a later exclusion marker")             \
+  X(move_ignores_damage, "a move between drives that meets a damaged block is only retried")                          \
+  X(search_for_lost_blocks, "a replica searches for blocks that are recorded as lost")                                \
+  X(newer_log_rejoins, "a node rejoins after a forced recovery although its log is newer than the one that was kept") \
   X(keep_older_double, "of an object on two disks of a node the older one stays")                                     \
   X(lost_is_unwritten, "an object whose every copy was given up reads as zeros, as if it had never been written")     \
   X(deny_lost_disk, "a node that lost a disk says that it never had what was there")                                  \

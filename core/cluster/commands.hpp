@@ -9,6 +9,7 @@
 #include "core/base/status.hpp"
 #include "core/cluster/attachments.hpp"
 #include "core/cluster/clock.hpp"
+#include "core/cluster/declared_loss.hpp"
 #include "core/cluster/groups.hpp"
 #include "core/cluster/history.hpp"
 #include "core/cluster/holders.hpp"
@@ -122,7 +123,7 @@ struct Drain {
   bool on = false;
   static void fields(auto& c, auto& f) { f(c.id, c.on); }
 };
-// An operator's: whoever is down now is not waited for.
+// A DeclareLoss of all damage and of every node that is down, at any level.
 struct GiveUp {
   static void fields(auto&, auto&) {}
 };
@@ -323,7 +324,8 @@ using CommandBody =
           SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror, ReportMirror,
           BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi,
           MarkRangesClean, SetScrubPeriod, MarkScrub, BeginRepairs, EraseInTransfer, NoteDamage, SeedTransfer,
-          RegisterHolder, UnregisterHolder, KeepWrites, RecallKeeper, ReleaseKeeper, EvictKeeper, OutwaitAbsent>;
+          RegisterHolder, UnregisterHolder, KeepWrites, RecallKeeper, ReleaseKeeper, EvictKeeper, OutwaitAbsent,
+          DeclareLoss>;
 
 struct Command {
   NodeId proposer = 0;

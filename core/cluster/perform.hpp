@@ -47,6 +47,7 @@ Result perform(State& state, std::uint64_t index, const Drain&);
 Result perform(State& state, std::uint64_t index, const Forget&);
 Result perform(State& state, std::uint64_t index, const MarkJournals&);
 Result perform(State& state, std::uint64_t index, const GiveUp&);
+Result perform(State& state, std::uint64_t index, const DeclareLoss&);
 Result perform(State& state, std::uint64_t index, const SetWeights&);
 Result perform(State& state, std::uint64_t index, const LoseDisk&);
 Result perform(State& state, std::uint64_t index, const MarkClean&);

@@ -1,5 +1,6 @@
 // Commands by which members come and go, and the epochs that they begin.
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "core/base/assert.hpp"
@@ -192,27 +193,48 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   state.journal_marks.erase(forget.id);
   state.scrubs.erase(forget.id);
   state.storage_losses.erase(forget.id);
+  state.declared_drives.erase(forget.id);
   remove_attachments_at(state, forget.id);
   state.outcomes.forget(forget.id);
   end_locks_of_absent(state, index);
   return {};
 }
 
-Result perform(State& state, std::uint64_t index, const GiveUp&) {
+static Result declare_loss(State& state, std::uint64_t index, const DeclareLoss& loss) {
   if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
+  const std::set<NodeId> nodes(loss.nodes.begin(), loss.nodes.end());
   for (EpochRecord& record : state.epochs)
-    for (RingMember& m : record.members)
-      if (const Member* now = state.member(m.id); !now || !now->up) m.given_up = true;
+    for (RingMember& m : record.members) m.given_up = m.given_up || nodes.contains(m.id);
   for (auto& [id, member] : state.members) {
-    if (member.up) continue;
+    if (!nodes.contains(id)) continue;
     member.placed = false;
     note_lost_volatile(state, member, index);
   }
-  state.forced_at = index;
+  for (const auto& [node, drives] : loss.drives) state.declared_drives[node] = drives;
+  if (loss.damaged) state.forced_at = index;
+  if (state.level >= disasters_level) state.declared_at = index;
   if (state.level >= repairs_level)
     for (auto& [name, mirror] : state.mirrors.by_name) mirror.damage.anywhere = true;
   begin_epoch(state, index, true);
   return {};
+}
+
+Result perform(State& state, std::uint64_t index, const DeclareLoss& loss) {
+  if (state.level < disasters_level) return {Status::not_supported};
+  if (state.epochs.empty() || std::ranges::any_of(loss.drives, [&](const auto& of) { return !state.member(of.first); }))
+    return {Status::not_found};
+  if (std::ranges::any_of(loss.nodes, [&](NodeId id) { return state.is_up(id); })) return {Status::stale};
+  return declare_loss(state, index, loss);
+}
+
+Result perform(State& state, std::uint64_t index, const GiveUp&) {
+  DeclareLoss all{.damaged = true};
+  for (const auto& [id, member] : state.members)
+    if (!member.up) all.nodes.push_back(id);
+  for (const EpochRecord& record : state.epochs)
+    for (const RingMember& m : record.members)
+      if (!state.member(m.id)) all.nodes.push_back(m.id);
+  return declare_loss(state, index, all);
 }
 
 Result perform(State& state, std::uint64_t index, const SetWeights& set) {
@@ -239,6 +261,7 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
     if (state.level < storage_loss_level) return {Status::not_supported};
     state.storage_losses[lost.id] = *lost.report;
     if (lost.report->empty()) state.storage_losses.erase(lost.id);
+    if (!lost.report->drive_since) state.declared_drives.erase(lost.id);
     return {};
   }
   if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
@@ -371,12 +394,18 @@ void recall_needed_members(State& state, std::uint64_t index) {
     begin_epoch(state, index);
 }
 
-void State::found_anew(std::uint64_t index, NodeId survivor, std::uint64_t old_group) {
+void State::found_anew(std::uint64_t index, NodeId founder, std::span<const NodeId> survivors, std::uint64_t old_group,
+                       LogEnd old_end) {
   SD_ASSERT(index > applied, "a log that replaces another goes on behind it");
   applied = index;
   replaced_group = old_group;
-  for (auto& [id, member] : members)
-    if (id != survivor) member.up = member.placed = member.sidelined = false;
+  if (level >= disasters_level) replaced_log = old_end;
+  for (auto& [id, member] : members) {
+    if (id == founder) continue;
+    member.up = member.sidelined = false;
+    member.placed = member.placed && std::ranges::count(survivors, id) > 0;
+    note_change(*this, member, index);
+  }
   if (!has_room_for_epoch(*this, EpochReason::loss)) epochs.erase(epochs.begin());
   begin_epoch(*this, index, true);
 }

@@ -154,7 +154,7 @@ std::vector<NodeId> State::missing() const {
       std::set<std::uint32_t> zones, lost;
       for (const RingMember& m : epoch.members) {
         zones.insert(m.zone);
-        if (!m.given_up && !(m.up && is_up(m.id, m.incarnation))) lost.insert(m.zone);
+        if (!is_up(m.id, m.incarnation) || presence_of(*this, epoch, m) != Presence::present) lost.insert(m.zone);
       }
       if (lost.empty() || lost.size() < std::min(fatal, zones.size())) continue;
       for (const RingMember& m : epoch.members)

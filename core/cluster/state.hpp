@@ -53,7 +53,7 @@ class State {
   std::map<std::uint64_t, VdiAttachments> attachments;  // by Vdi::known_as; from attachments_level on
   std::uint64_t attachments_version = 0;                // grows with each change to them
   Level level = first_level;                            // of everything that the cluster's nodes say and store
-  // Log index of the last GiveUp. No command depends on it, so below tagged_level a node may forget it.
+  // Log index at which damage was last accepted. No command depends on it, so below tagged_level a node may forget it.
   std::uint64_t forced_at = 0;
   std::uint64_t level_since = 0;  // log index; known from next_level on
   // From protection_level on:
@@ -82,15 +82,20 @@ class State {
   std::map<std::uint64_t, Keeper> keepers;  // by Vdi::known_as
   std::uint64_t last_alarm = 0;             // no Keeper::alarm_at is later
   std::uint64_t outwaited_at = 0;           // log index of the last OutwaitAbsent
+  // From disasters_level on:
+  std::map<NodeId, MissingDrives> declared_drives;
+  std::uint64_t declared_at = 0;  // log index of the last DeclareLoss
+  LogEnd replaced_log;            // of `replaced_group`
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
 
   // Applies the command at log index `index`, which must be above `applied`.
   Result apply(std::uint64_t index, const Command& command);
-  // The log goes on as another, founded by this member alone, whose first entry has this index; every other member is
-  // gone for good.
-  void found_anew(std::uint64_t index, NodeId survivor, std::uint64_t old_group);
+  // The log goes on as another, founded by this member alone, whose first entry has this index. All other members are
+  // down, and only the `survivors` keep their share of the data.
+  void found_anew(std::uint64_t index, NodeId founder, std::span<const NodeId> survivors, std::uint64_t old_group,
+                  LogEnd old_end);
   // An entry that is no command (an empty or configuration entry).
   void skip(std::uint64_t index) { applied = index; }
 
@@ -144,7 +149,8 @@ class State {
   // without it.
   bool is_forgettable(const Member& member) const;
   // Those that are down and may hold what no other member has: so many of those who took part in some epoch that is not
-  // yet clean are down, or have restarted since, that they may have been all the members of an object. Ordered by id.
+  // yet clean are down, have restarted or have lost data since, that they may have been all the members of an object.
+  // Ordered by id.
   std::vector<NodeId> missing() const;
   bool may_sideline() const { return level >= sideline_level && !sidelining_off; }
   // The highest level that all members can do, those that are down too.
@@ -197,6 +203,8 @@ class State {
     f.at(60).map(s.storage_losses, limits::max_members);
     f.at(70).map(s.keepers, limits::max_vdis);
     f.at(71)(s.last_alarm, s.outwaited_at);
+    f.at(80).map(s.declared_drives, limits::max_members);
+    f.at(81)(s.declared_at, s.replaced_log.term, s.replaced_log.index);
     if (f.level >= next_level) f.at(1000)(s.level_since);
   }
 };

@@ -80,7 +80,7 @@ void for_each_request(BufferPool& pool, auto&& f) {
     T::fields(request, [&](auto&... field) { (fill(field), ...); });
     if constexpr (carries_data<T>) request.data = {pool.copy_of("some "), pool.copy_of("data")};
     // Requests that no release has had exist only in tagged form.
-    if constexpr (!among<T, Unsupported, SetScrubPeriod, VdiRegisterHolder, VdiUnregisterHolder, VdiRange>)
+    if constexpr (!among<T, Unsupported, SetScrubPeriod, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss>)
       f(SdRequest(std::move(request)));
   });
 }
@@ -150,7 +150,7 @@ TEST(ClientProtocol, EveryRequestComesBackAsItWas) {
     EXPECT_EQ(decoded->request.index(), request.index());
     EXPECT_EQ(encode_request(decoded->header, decoded->request), body);
   });
-  EXPECT_EQ(count, SdRequest::count - 5);
+  EXPECT_EQ(count, SdRequest::count - 6);
   EXPECT_FALSE(has_positional_form(SetScrubPeriod{1}));
 }
 

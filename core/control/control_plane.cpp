@@ -372,37 +372,6 @@ void ControlPlane::on_propose(Time now, NodeId from, peer::Propose&& proposal) {
   context_.raft->propose(now, std::move(proposal.command), context_.fx.raft);
 }
 
-// --- Going on without a majority
-
-std::string ControlPlane::force_new_configuration(Time now, Random& random) {
-  if (context_.stage != Stage::running || context_.raft->empty() || context_.identity.has_lost_log())
-    return "this node is not part of a cluster";
-  if (context_.raft->leader() != 0) return "the cluster has a leader, so its majority is not lost";
-  if (now < leader_.followed_since() + context_.options.lease || lease_.holds(now))
-    return "the leader was reachable a moment ago; wait a few seconds and retry";
-  context_.raft->commit_all(now, context_.fx.raft);
-  while (found_group_ == 0 || found_group_ == context_.raft->group()) found_group_ = random.next();
-  return {};
-}
-
-// The index jumps ahead, so that no version of the old log, however late it turns up, is above one of the new.
-void ControlPlane::found_anew(Time now) {
-  constexpr std::uint64_t jump = 1u << 20;
-  raft::Raft& raft = *context_.raft;
-  const std::uint64_t group = std::exchange(found_group_, 0);
-  if (raft.leader() != 0) return;  // just in time
-  context_.log(
-      LogLine::Level::warning,
-      "an operator has declared the majority of the voters lost: this node continues alone with a new cluster log");
-  const std::uint64_t index = context_.state.applied + jump;
-  context_.state.found_anew(index, context_.self(), raft.group());
-  context_.fx.replaced = true;
-  std::string bytes;
-  context_.state.encode(bytes);
-  raft.found_anew(now, group, index, std::move(bytes), context_.fx.raft);
-  lease_.give_up();
-}
-
 // --- For operators and checkers
 
 std::vector<NodeId> ControlPlane::unreachable_voters() const {

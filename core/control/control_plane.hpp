@@ -64,6 +64,7 @@ class ControlPlane {
   void on_log_lost(Time now, NodeId from, const peer::LogLost& request);
   void on_log_written_off(Time now, const peer::LogWrittenOff& reply);
   void on_not_a_member(const peer::NotAMember& reply);
+  void on_log_replaced(Time now, const peer::Hello& from, const peer::LogReplaced& replaced);
   void on_lease_request(Time now, NodeId from, peer::LeaseRequest&& request);
   void on_lease_grant(Time now, NodeId from, const peer::LeaseGrant& grant);
   void on_propose(Time now, NodeId from, peer::Propose&& proposal);
@@ -80,8 +81,9 @@ class ControlPlane {
   // Of the node itself: see Context.
   void propose_untracked(Time now, cluster::CommandBody body) { context_.propose(now, std::move(body)); }
   std::vector<Proposals::Outcome>& outcomes() { return proposals_.done(); }
-  // For an operator who has lost the majority of the voters for good. Empty, or why not.
-  std::string force_new_configuration(Time now, Random& random);
+  // For an operator who has lost the majority of the voters for good. The `survivors` keep their share of the data
+  // until they rejoin. Empty, or why not.
+  std::string force_new_configuration(Time now, Random& random, std::vector<NodeId> survivors);
   // All disks that this node owns are redundant, as of the state of now.
   void report_clean() { clean_ = context_.state.applied; }
 
@@ -105,8 +107,10 @@ class ControlPlane {
   Time exit_at() const { return exit_at_; }  // a shutdown of the cluster was decided; never: none
   // This member takes the VDIs that no other node has adopted, so that recovery reaches them.
   bool adopts() const;
-  std::vector<NodeId> unreachable_voters() const;  // while there is no leader
-  std::vector<NodeId> gone_members() const;        // up in the state, and nobody listens where they listened
+  std::optional<peer::LogReplaced> replaced_log() const;  // for the nodes of the replaced group
+  std::vector<Endpoint> known_nodes() const;              // client ports, also from entries that are not applied
+  std::vector<NodeId> unreachable_voters() const;         // while there is no leader
+  std::vector<NodeId> gone_members() const;               // up in the state, and nobody listens where they listened
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
 
@@ -137,6 +141,7 @@ class ControlPlane {
   Time lead_alone_at_ = never;
   Time exit_at_ = never;
   std::uint64_t found_group_ = 0;  // an operator's order: to be founded as soon as the log is applied
+  std::vector<NodeId> survivors_;  // of that order
   struct {
     std::uint64_t told = 0;  // of raft.refusals().count
     Time next = 0;

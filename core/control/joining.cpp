@@ -35,7 +35,8 @@ std::optional<peer::JoinRequest> Joining::ask(Time now) {
   if (context_.written_off_at != 0 && (context_.identity.has_lost_log() || context_.identity.noting())) return {};
   if (context_.raft->leader() != 0 || led_at_ == 0) led_at_ = now;
   watch_leader(now);
-  if (context_.is_member()) {
+  // After a forced recovery, a survivor's state is still that of the old log.
+  if (context_.is_member() && context_.raft->config().contains(context_.self())) {
     greet_seeds(now);
     if (now - led_at_ < forgotten_after) return {};
     led_at_ = now;

@@ -87,6 +87,9 @@ class Disks final : public StoreCalls {
   void miss_alone(Incarnation incarnation) { missing_alone_ = incarnation; }
   Incarnation missing_alone() const { return missing_alone_; }
   void miss_nothing() { missing_since_.reset(), missing_alone_ = 0; }
+  // An operator has declared every missing drive lost.
+  void set_declared_lost(bool declared) { declared_lost_ = declared; }
+  bool are_declared_lost() const { return missing_since_ && declared_lost_; }
 
   void on_disk(Time now, DiskDone&& done, StoreEffects& out);
   void on_report(LoopReport&& report, StoreEffects& out);
@@ -161,7 +164,7 @@ class Disks final : public StoreCalls {
   disks::DiskRing disks_;
   std::optional<std::uint64_t> missing_since_;
   Incarnation missing_alone_ = 0, lost_writes_ = 0;
-  bool unnoted_ = false, paused_ = false;
+  bool unnoted_ = false, paused_ = false, declared_lost_ = false;
   bool keep_versions_ = false;
   std::vector<std::uint8_t> failed_, unusable_;
   std::map<std::uint64_t, Flush> flushes_;  // on several disks, by ticket

@@ -1,5 +1,6 @@
 #include "core/drives/move.hpp"
 
+#include <algorithm>
 #include <bit>
 #include <utility>
 
@@ -40,7 +41,8 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
     complete_ = false;
     return true;
   }
-  if (done.status != Status::ok) return fail(now, out);
+  const bool is_damaged = step_ == Step::read && done.status == Status::damaged;
+  if (is_damaged ? !may_carry(done) : done.status != Status::ok) return fail(now, out);
   switch (step_) {
     case Step::survey:
       if (!can_move(done)) {
@@ -60,6 +62,15 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
       from_->query(now, ticket_, key(), out);
       return false;
     case Step::look_here: return on_looked(now, done, out);
+    case Step::outrank:
+      from_->give_up_sync(key());
+      step_ = Step::outrank_durably;
+      from_->flush(now, ticket_, out);
+      return false;
+    case Step::outrank_durably:
+      step_ = Step::clear;
+      to_->remove(now, ticket_, key(), out);
+      return false;
     case Step::clear:
       if (!then_copy_) return next_strip(now, out);
       mark(now, out);
@@ -97,6 +108,11 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
 bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
   if (!is_here(here)) return next_strip(now, out);
   const bool stays = !can_move(here);
+  if (outranks(there_, here)) return on_outranked(now, out);
+  if (outranks(here, there_)) {
+    complete_ = false;  // the next attempt goes the other way
+    return next_strip(now, out);
+  }
   if (is_whole(there_) && (!is_whole(here) || newest(there_) >= newest(here)) && !SD_BUG(keep_older_double)) {
     step_ = Step::remove;
     from_->remove(now, ticket_, key(), out);
@@ -113,6 +129,27 @@ bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
   if (stays) return next_strip(now, out);
   mark(now, out);
   return false;
+}
+
+// Of the two, the one with blocks stays: they may repair another copy.
+bool Move::on_outranked(Time now, StoreEffects& out) {
+  if (there_.info.allocated_blocks > 0) {
+    step_ = Step::remove;
+    from_->remove(now, ticket_, key(), out);
+    return false;
+  }
+  then_copy_ = complete_ = false;
+  step_ = Step::outrank;
+  from_->begin_sync(now, ticket_, key(), out, there_.info.version);
+  return false;
+}
+
+// Blocks without a checksum were lost before, and no repair finds them.
+bool Move::may_carry(const StoreDone& chunk) {
+  if (std::ranges::all_of(chunk.damaged_crcs, [](std::uint32_t crc) { return crc == LostBlocks::unknown_crc; }))
+    return chunk.damaged_blocks != 0;
+  met_damage_ = !SD_BUG(move_ignores_damage);
+  return on_damage_ == OnDamage::carry_checksums;
 }
 
 void Move::mark(Time now, StoreEffects& out) {
@@ -137,8 +174,11 @@ void Move::put(Time now, StoreDone&& chunk, StoreEffects& out) {
   Slice data = joined(payload, pool_);
   bytes_ += data.size();
   step_ = Step::put;
-  to_->put_chunk(now, ticket_, key(), chunk_, chunk.chunk_version, static_cast<std::uint16_t>(chunk.chunks),
-                 std::move(data), out);
+  LostBlocks lost{chunk.damaged_blocks};
+  for (std::uint32_t i = 0, at = 0; i < limits::blocks_per_chunk; ++i)
+    if ((lost.mask >> i & 1) != 0) lost.crc[i] = chunk.damaged_crcs[at++];
+  to_->put_chunk(now, ticket_, key(), chunk_, chunk.chunk_version,
+                 static_cast<std::uint16_t>(chunk.chunks & ~lost.mask), std::move(data), out, lost);
 }
 
 // What was begun there goes again. Without it the object would be on two disks.

@@ -2,7 +2,7 @@
 //
 // Its contents are copied to the other store, made durable there, and then removed from the first. So after a crash an
 // object may be on both: the same machine brings that to its end. Of two that are whole the newer one counts, and one
-// that is no copy yet counts for nothing.
+// that is no copy yet counts for nothing. An exclusion marker makes an older copy incomplete, which keeps its blocks.
 //
 // An object of which one strip has to stay is not torn apart.
 //
@@ -21,9 +21,16 @@ namespace sd::disks {
 
 class Move {
  public:
+  enum class OnDamage : std::uint8_t { stay, carry_checksums };  // the latter leaves the blocks lost until a repair
   // Both stores outlive this, unless `abort` is called.
-  Move(Oid oid, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool)
-      : oid_(oid), from_(&from), to_(&to), ticket_(ticket), pool_(pool), strips_(from.strips(oid)) {}
+  Move(Oid oid, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool, OnDamage on_damage)
+      : oid_(oid),
+        from_(&from),
+        to_(&to),
+        ticket_(ticket),
+        pool_(pool),
+        on_damage_(on_damage),
+        strips_(from.strips(oid)) {}
 
   Oid oid() const { return oid_; }
   std::uint64_t ticket() const { return ticket_; }
@@ -38,15 +45,18 @@ class Move {
   }
   bool complete() const { return complete_; }  // all of the object is at the other disk
   std::uint64_t bytes() const { return bytes_; }
+  bool met_damage() const { return met_damage_; }  // that a repair may cure
 
  private:
   enum class Step : std::uint8_t {
     survey,      // whether each strip here can move: else the object would be on two disks
     look_there,  // what the other store has of it
     look_here,
-    clear,     // what it has there is older, or no copy
-    mark,      // it is being copied there ...
-    announce,  // ... which is durable, so that what follows is written once (Store::begin_sync)
+    outrank,          // the copy here becomes incomplete ...
+    outrank_durably,  // ... before the marker there goes
+    clear,            // what it has there is older, or no copy
+    mark,             // it is being copied there ...
+    announce,         // ... which is durable, so that what follows is written once (Store::begin_sync)
     list,
     read,
     put,
@@ -59,6 +69,8 @@ class Move {
 
   bool next_strip(Time now, StoreEffects& out);
   bool on_looked(Time now, const StoreDone& here, StoreEffects& out);
+  bool on_outranked(Time now, StoreEffects& out);
+  bool may_carry(const StoreDone& chunk);
   void mark(Time now, StoreEffects& out);
   void copy_on(Time now, StoreEffects& out);
   void put(Time now, StoreDone&& chunk, StoreEffects& out);
@@ -70,6 +82,7 @@ class Move {
   StoreCalls* to_;
   std::uint64_t ticket_;
   BufferPool& pool_;
+  OnDamage on_damage_;
   std::vector<std::uint8_t> strips_;  // left to move; the last is under way
   std::size_t surveyed_ = 0;
   Step step_ = Step::look_there;
@@ -79,6 +92,7 @@ class Move {
   std::uint32_t chunk_ = 0;
   std::uint64_t bytes_ = 0;
   bool complete_ = true;
+  bool met_damage_ = false;
 };
 
 }  // namespace sd::disks

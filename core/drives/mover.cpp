@@ -7,6 +7,8 @@ namespace sd::disks {
 
 namespace {
 constexpr std::size_t looks_at_once = 4096;  // objects of which the place is looked up in one call
+constexpr unsigned repairs_in_place = 3;     // a drive may read later what it cannot read now
+constexpr std::size_t max_damaged_objects = 4096;
 }  // namespace
 
 // After a crash in the middle of a move an object may be on two disks.
@@ -70,7 +72,10 @@ void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out) {
   const Disk* from = places[back ? 1 : 0];
   const Disk* to = places.size() > 1 ? places[back ? 0 : 1] : disks_.better_place(oid, *from);
   SD_ASSERT(to, "it has a better place");
-  move_.emplace(oid, *from->store, *to->store, ticket, pool_);
+  const auto repairs = repairs_.find(oid);
+  const bool carries = repairs != repairs_.end() && repairs->second >= repairs_in_place;
+  move_.emplace(oid, *from->store, *to->store, ticket, pool_,
+                carries ? Move::OnDamage::carry_checksums : Move::OnDamage::stay);
   move_->start(now, out);
 }
 
@@ -81,12 +86,26 @@ bool Mover::on_moving(Time now, StoreDone&& done, StoreEffects& out) {
   moved_objects_ += move_->complete();
   moved_bytes_ += move_->bytes();
   if (!move_->complete()) scan_.skipped = true;
+  if (move_->met_damage()) damaged_ = oid;
+  if (move_->complete() || !move_->met_damage())
+    repairs_.erase(oid);
+  else if (repairs_.size() < max_damaged_objects)
+    repairs_.try_emplace(oid);
   move_.reset();
   if (disks_.holders(oid).size() < 2)
     doubles_.erase(oid);
   else
     doubles_[oid] = !doubles_[oid];
   return true;
+}
+
+void Mover::on_repaired(Oid oid, bool found_damage) {
+  const auto repairs = repairs_.find(oid);
+  if (repairs == repairs_.end()) return;
+  if (found_damage)
+    ++repairs->second;
+  else
+    repairs_.erase(repairs);
 }
 
 std::string_view Mover::check_state() const {

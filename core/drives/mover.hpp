@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "core/drives/disk_ring.hpp"
 #include "core/drives/move.hpp"
@@ -22,6 +23,11 @@ class Mover {
   // The answer to the call of that ticket. True: the move has ended.
   bool on_moving(Time now, StoreDone&& done, StoreEffects& out);
   bool moving() const { return move_.has_value(); }
+  // The object in which the last move has met damage, once. The caller has it repaired.
+  std::optional<Oid> take_damaged() { return std::exchange(damaged_, std::nullopt); }
+  // A repair has read the whole object. If the damage keeps coming back, the object moves with it, and is repaired at
+  // its new place.
+  void on_repaired(Oid oid, bool found_damage);
   std::uint64_t moved_objects() const { return moved_objects_; }
   std::uint64_t moved_bytes() const { return moved_bytes_; }
   // It is being moved, or it is on two disks and nobody has looked yet which counts.
@@ -47,6 +53,8 @@ class Mover {
   // What is on two disks, and whether it is tried the other way round next time: a strip of which something is pending
   // cannot move, the others can join it.
   std::map<Oid, bool> doubles_;
+  std::optional<Oid> damaged_;
+  std::map<Oid, unsigned> repairs_;  // of objects that damage has kept from moving
   // The search for objects that are on the wrong disk.
   struct Scan {
     std::size_t disk = 0;

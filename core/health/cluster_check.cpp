@@ -128,7 +128,8 @@ void Check::down(const cluster::Member& member) {
                "node " + id_text(member.id) + " has been replaced by another node at " + address +
                    "; it leaves the node list when recovery has finished",
                address);
-  if (state_.replaced_group != 0 && !member.placed && !member.draining)
+  // From disasters_level on, such a node rejoins when it is started.
+  if (state_.replaced_group != 0 && state_.replaced_log.index == 0 && !member.placed && !member.draining)
     return add(Severity::error, "NODE_REPLACED",
                "node " + node_text(member) +
                    " is down, and `dog cluster recover force` has replaced the cluster configuration. A node of the "

@@ -42,8 +42,8 @@ std::string awaited_text(const cluster::State& state, const std::set<NodeId>& aw
   };
   tell(down, "Nodes that are down", "start them, or declare them lost with `dog cluster recover force`");
   tell(drives, "Drives that are missing or have failed",
-       "mount them and restart their nodes with `--take-back-disks`, or stop those nodes and declare the data lost "
-       "with `dog cluster recover force`");
+       "mount them and restart their nodes with `--take-back-disks`, or leave those nodes running and declare the "
+       "drives lost with `dog cluster recover force NODE`");
   tell(damaged, "Nodes that have lost flushed writes",
        "accept their older data with `dog cluster recover force --damaged`");
   tell(sidelined, "Nodes that are out of the write path", "check their drives and links");

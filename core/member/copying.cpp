@@ -59,9 +59,10 @@ Request Copying::ask(Request::Op op) {
 void Copying::note_lost(const Damage& damage) {
   const int lost = std::popcount(damage.wanted);
   if (lost == 0) return;
-  context_.out->store.notices.push_back("object " + to_string(request_.oid) + ", chunk " +
-                                        std::to_string(damage.chunk) + ": " + std::to_string(lost) +
-                                        " blocks are damaged in every copy; reads of these blocks fail");
+  if (damage.can_be_found() || read_.lost == 0)
+    context_.out->store.notices.push_back("object " + to_string(request_.oid) + ", chunk " +
+                                          std::to_string(damage.chunk) + ": " + std::to_string(lost) +
+                                          " blocks are damaged in every copy; reads of these blocks fail");
   read_.lost = static_cast<std::uint16_t>(read_.lost + lost);
   context_.stats.lost_blocks += static_cast<unsigned>(lost);
 }

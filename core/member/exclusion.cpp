@@ -42,11 +42,13 @@ Next Exclusion::on_looked(const StoreDone& done) {
     const bool wanted = held == r.version && strips_.back() == r.strip;
     if (wanted || (held > r.version && held != r.previous)) return {Next::Kind::finished, Status::behind};
   }
-  // A marker without a version would be removed as the leftover of a deleted VDI. This one is below every write.
-  const Version lowest{Version::generation_of(vdi->created_index, 0), 0};
+  // A marker without a version would be removed as the leftover of a deleted VDI. This one also outranks the copy on a
+  // drive that is missing now.
+  const Version marker{Version::generation_of(SD_BUG(old_copy_outranks_marker) ? vdi->created_index : r.generation, 0),
+                       0};
   step_ = Step::marking;
   context_.store.begin_sync(context_.now, id_, current(), context_.out->store,
-                            SD_BUG(marker_is_leftover) ? Version{} : lowest);
+                            SD_BUG(marker_is_leftover) ? Version{} : marker);
   return {};
 }
 

@@ -45,6 +45,7 @@ void reply_with_list(Context& context, ListJob& job) {
   Reply reply = context.reply_to(job.request, job.status, std::nullopt);
   if (job.status == Status::ok) {
     job.listing.blind_through = context.blind_through(ObjectRange::of(job.request.vid), false);
+    if (context.store.are_declared_lost()) reply.cause = Reply::Cause::drives_declared_lost;
     for (peer::Listed& object : job.listing.objects)  // only peering can tell what these versions are worth
       if (context.blind_through(ObjectRange::of(object.oid), true) != 0) object.version = {};
     reply.payload.push_back(context.pool.copy_of(peer::encode_listing(job.listing)));

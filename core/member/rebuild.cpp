@@ -71,6 +71,7 @@ Next Rebuild::on_looked(const StoreDone& done) {
   }
   const bool whole = info.exists && !info.incomplete;
   if (whole && info.version == r.version) {
+    remove_other_strips();
     if (!r.damaged) return {Next::Kind::finished, Status::ok, info};
     r.length = ec::Geometry(r.redundancy).strip_size();
     r.op = Request::Op::repair;
@@ -111,15 +112,19 @@ Next Rebuild::on_marked(Status status) {
 }
 
 // What this member held before of the object is of no use any more.
+void Rebuild::remove_other_strips() {
+  for (const std::uint8_t strip : context_.store.strips(request_.oid))
+    if (strip != request_.strip)
+      context_.store.remove(context_.now, context_.jobs.insert(Ignored{}), {request_.oid, strip}, context_.out->store);
+}
+
 Next Rebuild::on_ended(const StoreDone& done) {
   if (done.status != Status::ok) {
     context_.store.give_up_sync(key());
     return {Next::Kind::finished, done.status, done.info};
   }
   ++context_.stats.pulled_objects;
-  for (const std::uint8_t strip : context_.store.strips(request_.oid))
-    if (strip != request_.strip)
-      context_.store.remove(context_.now, context_.jobs.insert(Ignored{}), {request_.oid, strip}, context_.out->store);
+  remove_other_strips();
   return {Next::Kind::finished, Status::ok, done.info};
 }
 
@@ -228,6 +233,7 @@ void Rebuild::set_aside(StripAt source) {
 // Blocks are missing: all that were asked are asked once more, a little later (ask_again).
 bool Rebuild::try_again(Chunk& chunk) {
   if ((chunk.gather.missing() & chunk.gather.allocated()) == 0 || ++chunk.tries >= max_tries) return false;
+  if (set_aside_.empty() && !chunk.gather.may_be_read_later()) return false;
   chunk.gather = StripGather(code_, request_.redundancy, request_.strip);
   chunk.own = Chunk::Own::unread;
   if (!SD_BUG(source_gone_for_good))

@@ -46,6 +46,7 @@ class Rebuild final : public Copying {
   Next on_looked(const StoreDone& done);
   Next on_marked(Status status);
   Next on_ended(const StoreDone& done);
+  void remove_other_strips();
   Next on_chunk(Chunk& chunk, const peer::StripAt& source, const Reply& reply);
   Next more();
   void ask_for(Chunk& chunk, const peer::StripAt& source);

@@ -10,6 +10,7 @@
 #include "core/member/pull.hpp"
 #include "core/member/rebuild.hpp"
 #include "core/member/repair.hpp"
+#include "core/replication/repair_request.hpp"
 
 namespace sd {
 
@@ -240,6 +241,13 @@ void Replica::on_moving(std::uint64_t id, StoreDone&& done) {
   context_.jobs.erase(id);
   context_.throttle.take(context_.now, context_.store.mover().moved_bytes() - before, context_.state.recovery_rates);
   moved_ = true;
+  const auto damaged = context_.store.mover().take_damaged();
+  if (!damaged || !context_.state.find(damaged->vid())) return;
+  Request repair =
+      whole_repair(context_.state, context_.placement.of(context_.state, damaged->vid()), context_.self, *damaged);
+  repair.asker = peer::Asker::member;
+  repair.background = true;
+  if (member_) admit(context_.self, std::move(repair), member_);
 }
 
 // --- Pulls and repairs
@@ -343,6 +351,9 @@ void Replica::act(std::uint64_t id, Copying::Next next) {
   Reply reply = context_.reply_to(ended.request(), next.status, next.info);
   reply.read = ended.blocks_read();
   if (ended.request().op == Request::Op::repair) reply.chunks = ended.chunks_read();
+  if (ended.request().op == Request::Op::repair && ended.request().asker == peer::Asker::member &&
+      (next.status == Status::ok || next.status == Status::damaged))
+    context_.store.mover().on_repaired(ended.request().oid, reply.read.damaged > 0);
   reply.digest = ended.digest();
   context_.answer(ended.from(), std::move(reply));
   context_.jobs.erase(ended.differences_job());

@@ -20,14 +20,20 @@ void Damage::want(std::uint16_t damaged, std::span<const std::uint32_t> crcs) {
     if ((wanted >> i & 1) != 0) crc[i] = crcs[at++];
 }
 
+bool Damage::can_be_found() const {
+  for (std::uint32_t i = 0; i < blocks_per_chunk; ++i)
+    if ((wanted >> i & 1) != 0 && (crc[i] != LostBlocks::unknown_crc || SD_BUG(search_for_lost_blocks))) return true;
+  return false;
+}
+
 std::optional<Damage> Search::advance() {
   if (damages_.empty()) return {};
   Damage& damage = damages_.front();
-  if (!damage.here) {
+  if (!damage.here && damage.can_be_found()) {
     context_.look({Look::Why::search, job_, damage.chunk}, {request_.oid, request_.strip});
     return {};
   }
-  if (damage.wanted != 0 && at_ < request_.helpers.size()) {
+  if (damage.can_be_found() && at_ < request_.helpers.size()) {
     ask();
     return {};
   }
@@ -98,7 +104,7 @@ bool Search::on_reply(NodeId from, const Reply& reply) {
   if (reply.status != Status::not_found)
     take_wanted(damage, reply.chunks, reply.damaged, {reply.payload.data(), reply.payload.size()});
   const bool source = request_.op == Request::Op::pull && from == request_.source;
-  if (damage.wanted != 0 && source && asked_ < asked_of_source) return false;  // asked again
+  if (damage.can_be_found() && source && asked_ < asked_of_source) return false;  // asked again
   ++at_;
   asked_ = 0;
   return true;

@@ -27,6 +27,8 @@ struct Damage {
 
   // `crcs`: of `damaged`, in order.
   void want(std::uint16_t damaged, std::span<const std::uint32_t> crcs);
+  // Some wanted block has a checksum by which a good copy can be recognized.
+  bool can_be_found() const;
 };
 
 class Search {

@@ -286,7 +286,10 @@ bool Server::next_strip(std::uint64_t id, Served& served, StoreDone&& done) {
     answer(served, done.status, done);
     return true;
   }
-  if (!served.best || counts(*served.best) < counts(done)) {
+  const auto is_better = [&](const StoreDone& one, const StoreDone& other) {
+    return outranks(one, other) || (!outranks(other, one) && counts(other) < counts(one));
+  };
+  if (!served.best || is_better(done, *served.best)) {
     served.best = std::move(done);
     served.best_strip = served.strips.back();
   }
@@ -349,6 +352,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
     reply.exists = Context::is_here(done);
     reply.blind_through = context_.blind_through(ObjectRange::of(r.oid), !served.perhaps_lost);
     if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
+    if (served.perhaps_lost && context_.store.are_declared_lost()) reply.cause = Reply::Cause::drives_declared_lost;
     if (served.from != context_.self && must_pose_as_incomplete(context_, r.oid, reply)) reply.incomplete = true;
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);

@@ -6,6 +6,7 @@
 
 #include "core/base/crc32c.hpp"
 #include "core/base/runs.hpp"
+#include "core/base/sim_bug.hpp"
 
 namespace sd::member_detail {
 
@@ -62,6 +63,12 @@ std::uint16_t StripGather::missing() const {
     if (whole < redundancy_.data && !original(i)) missing = static_cast<std::uint16_t>(missing | 1u << i);
   }
   return missing;
+}
+
+bool StripGather::may_be_read_later() const {
+  const auto is_known = [](std::optional<std::uint32_t> crc) { return crc && crc != LostBlocks::unknown_crc; };
+  return SD_BUG(search_for_lost_blocks) ||
+         std::ranges::any_of(strips_, [&](const Strip& strip) { return std::ranges::any_of(strip.crcs, is_known); });
 }
 
 // The wanted strip itself, if it is here and has the block whole.

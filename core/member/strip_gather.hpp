@@ -27,6 +27,8 @@ class StripGather {
   std::uint16_t allocated() const;
   // Blocks of which there are too few good ones to make them.
   std::uint16_t missing() const;
+  // Some strip has a block that it cannot read now, as opposed to one that it has recorded as lost.
+  bool may_be_read_later() const;
   // A block that is not missing.
   Slice make(std::uint32_t block, BufferPool& pool) const;
   // All blocks that are allocated and not missing, in one slice.

@@ -12,7 +12,7 @@ constexpr unsigned max_asked_for_strips = 6;  // times, before what cannot be ma
 std::optional<Damage> StripSearch::advance() {
   if (damages_.empty()) return {};
   Damage& damage = damages_.front();
-  if (damage.wanted != 0 && !gather_) {
+  if (damage.can_be_found() && !gather_) {
     ask();
     if (!waiting_for_.empty()) return {};
   }
@@ -53,7 +53,7 @@ bool StripSearch::on_reply(NodeId from, const Reply& reply) {
   const bool has_chunk = reply.status == Status::ok || reply.status == Status::damaged;
   if (has_chunk && gather_->add(reply)) take();
   const Damage& damage = damages_.front();
-  if (damage.wanted == 0) return true;
+  if (!damage.can_be_found()) return true;
   // What could be made and does not match met a write in mid-way: it is asked for again, a little later.
   return waiting_for_.empty() && (damage.wanted & ~gather_->missing()) == 0;
 }

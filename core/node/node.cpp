@@ -477,10 +477,10 @@ bool Node::order(Time now, cluster::CommandBody body, Effects& effects) {
   return taken;
 }
 
-std::string Node::found_anew(Time now, Effects& effects) {
+std::string Node::found_anew(Time now, std::vector<NodeId> survivors, Effects& effects) {
   if (!impl_->control.opened()) return "not running yet";
   impl_->begin(now, effects);
-  std::string why = impl_->fronts.force_new_configuration();
+  std::string why = impl_->fronts.force_new_configuration(std::move(survivors));
   impl_->settle(now, effects);
   return why;
 }

@@ -305,7 +305,7 @@ class Node final : public Shard {
 
   // For an operator who has lost the majority of the voters for good: this node goes on alone, under a new log. Empty,
   // or why not.
-  std::string found_anew(Time now, Effects& effects);
+  std::string found_anew(Time now, std::vector<NodeId> survivors, Effects& effects);
 
   NodeStatus status(Time now) const;
   // The few things of the status that checkers ask for after every step. Allocates nothing.

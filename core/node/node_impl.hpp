@@ -93,9 +93,10 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
     std::vector<NodeId> gone_members() const override { return node_.control.gone_members(); }
     std::string name_of(NodeId node) const override { return node_.control.name_of(node); }
     bool takes_plain() const override { return node_.options.security.takes_plain && !node_.control.state().secure; }
-    std::string force_new_configuration() override {
-      return node_.control.force_new_configuration(node_.now_, node_.rng);
+    std::string force_new_configuration(std::vector<NodeId> survivors) override {
+      return node_.control.force_new_configuration(node_.now_, node_.rng, std::move(survivors));
     }
+    std::vector<Endpoint> known_nodes() const override { return node_.control.known_nodes(); }
     bool is_current(Time since) override;
     std::uint64_t write_position(const cluster::Vdi& vdi) const override {
       return node_.vdis.write_position(vdi.known_as);

@@ -92,6 +92,7 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
   refresh(now, fx);
   vdis.on_state();
   if (control.is_member()) storage.check_marks(now, fx);
+  storage.follow_declarations();
   replica->on_state(now, control.is_member(), replica_fx);
   control.on_state_seen();
 }
@@ -214,6 +215,8 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     control.on_log_written_off(now, *written_off);
   } else if (auto* refusal = std::get_if<peer::NotAMember>(&message)) {
     control.on_not_a_member(*refusal);
+  } else if (auto* replaced = std::get_if<peer::LogReplaced>(&message)) {
+    control.on_log_replaced(now, from, *replaced);
   } else if (auto* lease = std::get_if<peer::LeaseRequest>(&message)) {
     control.on_lease_request(now, node, std::move(*lease));
   } else if (auto* grant = std::get_if<peer::LeaseGrant>(&message)) {

@@ -101,6 +101,9 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.commit_index = raft.commit_index();
   s.applied_index = control.state().applied;
   s.last_index = raft.last_index();
+  if (raft.ready()) s.last_term = raft.term_at(s.last_index);
+  s.group = raft.group();
+  s.stored_level = identity.level();
   s.requests = all.requests;
   s.checks = all.checks;
   const auto stats = store->stats();
@@ -129,6 +132,7 @@ void Node::Impl::report_storage_loss(Time now) {
     NodeStatus status;
     storage.describe(status);
     loss.drives = client::unused_drives_text(status.disks);
+    loss.missing.drives = storage.missing_drives();
   }
   if (!is_recorded || recorded->second != loss)
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation(), std::move(loss)});

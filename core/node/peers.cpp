@@ -194,7 +194,8 @@ bool Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffe
       if (!introduce(now, stream, in, std::get_if<peer::Hello>(&*message), fx)) return true;
       continue;
     }
-    if (in.ignored_until != 0 && !std::holds_alternative<peer::KnownIncarnation>(*message)) {
+    if (in.ignored_until != 0 && !std::holds_alternative<peer::KnownIncarnation>(*message) &&
+        !std::holds_alternative<peer::LogReplaced>(*message)) {
       if (now < in.ignored_until) continue;
       drop(stream, fx);
       return true;
@@ -291,10 +292,18 @@ bool Peers::introduce(Time now, StreamId stream, InLink& in, const peer::Hello* 
   // introduction. It may answer in the same way, so not too often.
   const bool stranger =
       answer == peer::Welcome::no && hello && self.group != 0 && hello->group != 0 && hello->group != self.group;
-  if (answer == peer::Welcome::misfit || (stranger && hello->group == self.replaced_group) ||
+  const bool outdated = stranger && hello->group == self.replaced_group;
+  if (const auto replaced = outdated ? control_.replaced_log() : std::nullopt)
+    links_for(fx).send(now, peer_port_of(hello->address), *replaced);
+  if (answer == peer::Welcome::misfit || answer == peer::Welcome::successor || outdated ||
       ((stranger || (twin && answer == peer::Welcome::no)) && now >= greet_at_)) {
     greet_at_ = now + seconds(10);
     links_for(fx).send(now, peer_port_of(hello->address), peer::LeaseGrant{});
+  }
+  if (answer == peer::Welcome::successor) {
+    in.hello = *hello;
+    in.ignored_until = now + ignored_for;
+    return true;
   }
   if (answer == peer::Welcome::old_disk) {
     turn_away(now, in, *hello);
@@ -369,7 +378,7 @@ void Peers::on_known_incarnation(Time now, Incarnation incarnation, const Endpoi
 std::string_view Peers::check_state() const {
   const std::uint64_t group = control_.group();
   for (const auto& [stream, in] : in_)
-    if (in.hello && group != 0 && in.hello->group != 0 && in.hello->group != group)
+    if (in.hello && in.ignored_until == 0 && group != 0 && in.hello->group != 0 && in.hello->group != group)
       return "no accepted connection is from another Raft group";
   const std::string_view why = links_.check_state();
   return why.empty() ? data_links_.check_state() : why;

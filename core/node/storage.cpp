@@ -191,6 +191,18 @@ bool Storage::tells_of_loss(Time now) {
   return true;
 }
 
+std::vector<cluster::MissingDrive> Storage::missing_drives() const {
+  static_assert(control::max_disk_records <= cluster::MissingDrive::max_of_node);
+  std::vector<cluster::MissingDrive> missing;
+  for (const control::DiskRecord& drive : identity_.disks())
+    if (drive.lost) missing.push_back({drive.id, drive.stamp});
+  return missing;
+}
+
+void Storage::follow_declarations() {
+  store_->set_declared_lost(cluster::are_declared_lost(state_, identity_.id(), missing_drives()));
+}
+
 void Storage::use_further_disks(Time now) {
   for (const FurtherDisks::Entry& disk : further_.take_ready()) {
     opening_ = true;
@@ -283,6 +295,7 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
   told_loss_at_ = 0;
   loss_awaits_epoch_ = loss_awaits_epoch_ || !redundant;
   store_->miss(tell_loss_after_);
+  follow_declarations();
   store_->miss_alone(further_.missed_alone());
   return true;
 }

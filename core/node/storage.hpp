@@ -58,6 +58,10 @@ class Storage {
   std::uint64_t keep_free() const { return keep_free_; }
   // True once a second from the loss of a disk until the cluster has begun an epoch: it is to be told.
   bool tells_of_loss(Time now);
+  // The drives without which objects may lack a copy.
+  std::vector<cluster::MissingDrive> missing_drives() const;
+  // Call it when the cluster state has changed.
+  void follow_declarations();
   // The node is a member. The first call compares its journals with their marks in the log.
   void check_marks(Time now, Effects& fx);
   // To be proposed, if marks are due and have changed.

@@ -33,14 +33,20 @@ Welcome welcome(const Listener& self, const Hello* hello, std::string& why) {
   }
   if (hello->group != 0 && self.group != 0 && hello->group != self.group) {
     if (hello->replaced_group == self.group) {
+      if (hello->level >= disasters_level && self.can.hold(hello->level)) {
+        why = "`dog cluster recover force` has replaced the cluster log; asking " + to_string(hello->address) +
+              " whether this node can rejoin";
+        return Welcome::successor;
+      }
       why =
           "`dog cluster recover force` has replaced the cluster configuration, and this node is not part of the new "
           "one" +
           rejoin_advice();
       return Welcome::superseded;
     }
+    const std::string next = self.level >= disasters_level ? "; it rejoins unless its log is newer" : rejoin_advice();
     why = who + (hello->group == self.replaced_group
-                     ? "it belongs to the configuration that `dog cluster recover force` has replaced" + rejoin_advice()
+                     ? "it belongs to the configuration that `dog cluster recover force` has replaced" + next
                      : "it belongs to another cluster; check its --seed. A node can change clusters only with a new "
                        "data directory; keep the old one while its VDIs are needed");
     return Welcome::no;

@@ -38,6 +38,8 @@ enum class Welcome : std::uint8_t {
   // its disk does not know of `known_incarnation`, or it is not the newest incarnation's voice; it is to be told
   // (KnownIncarnation)
   old_disk,
+  // its group has replaced this node's, which may rejoin; nothing but LogReplaced is to be heard
+  successor,
   misfit,  // its program cannot do this cluster's level; it learns that from our own introduction
   // it is this node that has to go: while it was away an operator has replaced its cluster, or raised the level beyond
   // what its program can do; or its disk is a copy

@@ -139,6 +139,14 @@ struct NotAMember {
   static void fields(auto& m, auto& f) { f(m.incarnation); }
 };
 
+// To a node of the group that a forced recovery has replaced: the new log continues the old one from this entry. From
+// disasters_level on.
+struct LogReplaced {
+  std::uint64_t term = 0, index = 0;
+
+  static void fields(auto& m, auto& f) { f(m.term, m.index); }
+};
+
 // Renews the sender's lease; `sent` is the sender's clock and comes back in the grant. Reports on the way: all disks
 // that the sender owned as of log index `recovered` are redundant in the epoch of then, and it holds no object any more
 // of the deleted disks `purged` (at most max_purged of them).
@@ -342,8 +350,8 @@ struct ObjectReply {
   static constexpr std::uint64_t blind_always = UINT64_MAX;
   // Below causes_level this bit of it stands for Cause::damage. Older releases take the member for blind in all epochs.
   static constexpr std::uint64_t blind_by_damage = std::uint64_t{1} << 63;
-  // query: why the copy is incomplete.
-  enum class Cause : std::uint8_t { unknown, interrupted, damage } cause = Cause::unknown;
+  // query: why the copy is incomplete. list: why objects may be missing.
+  enum class Cause : std::uint8_t { unknown, interrupted, damage, drives_declared_lost } cause = Cause::unknown;
   bool needs_room = false;    // this replica lacks objects that it has no space for
   bool journal_full = false;  // see StoreDone
   bool nearly_full = false;   // the rest of its space is kept for the writes of guests
@@ -369,7 +377,8 @@ struct ObjectReply {
     if (f.level >= digest_level) f(m.digest);
     if (f.level >= lost_disk_level) f(m.blind_through);
     if (f.level >= reserve_level) f(m.needs_room, m.journal_full);
-    if (f.level >= causes_level) f.choice(m.cause, Cause::damage);
+    if (f.level >= causes_level)
+      f.choice(m.cause, f.level >= disasters_level ? Cause::drives_declared_lost : Cause::damage);
     if (f.level >= retries_level) f(m.receipts);
     if (f.level >= cancel_level) f(m.nearly_full);
     shard_field(m.shard, f);
@@ -556,7 +565,7 @@ using Message = std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseG
                              ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse,
                              TrialRequest, TrialReply, PermitRequest, PermitReply, QuietVdis, TrimsQuery, TrimsReply,
                              HorizonQuery, HorizonPassed, Ping, Relayed, DigestRequest, DigestReply, ScanRequest,
-                             ScanReply, LogLost, LogWrittenOff, FromShard, NotAMember>;
+                             ScanReply, LogLost, LogWrittenOff, FromShard, NotAMember, LogReplaced>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 

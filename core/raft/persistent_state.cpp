@@ -94,6 +94,13 @@ void PersistentState::found(std::uint64_t group, Snapshot&& snapshot) {
   replace(std::move(snapshot), 0);
 }
 
+void PersistentState::change_group(std::uint64_t group, Entry&& config) {
+  group_ = group;
+  configs_.emplace_back(config.index, *config_from(config.data));
+  entries_.push_back(std::move(config));
+  rewrite();
+}
+
 void PersistentState::rewrite() {
   files_.rewrite(group_, term_, vote_, snapshot_, entries_);
   group_stored_ = true;

@@ -64,6 +64,8 @@ class PersistentState {
   void replace(Snapshot&& snapshot, Index committed);
   // Another group begins, with this snapshot; nothing of the log so far counts.
   void found(std::uint64_t group, Snapshot&& snapshot);
+  // Both changes become durable together.
+  void change_group(std::uint64_t group, Entry&& config);
   void rewrite();  // all of it, to a new file
 
   // --- Durability

@@ -264,6 +264,16 @@ void Raft::found_anew(Time now, std::uint64_t group, Index index, std::string st
   finish(now, out);
 }
 
+void Raft::join_group(Time now, std::uint64_t group, NodeId contact, Effects& out) {
+  SD_ASSERT(ready() && !empty() && contact != options_.id, "a node with a log joins the group of another");
+  become_follower(now, term(), 0);
+  Entry entry{.term = state_.last_term(), .index = last_index() + 1, .kind = Entry::Kind::config, .data = {}};
+  Writer writer(entry.data);
+  encode(Config{{contact}, {}}, writer);
+  state_.change_group(group, std::move(entry));
+  finish(now, out);
+}
+
 void Raft::become_leader(Time now, Effects& out) {
   leader_ = options_.id;
   leadership_.emplace(options_, state_, now, candidacy_->takes_over());

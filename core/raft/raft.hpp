@@ -100,6 +100,9 @@ class Raft {
   // ... and once that is applied, this node founds another group alone, whose log begins behind this one, at `index`,
   // with `state`.
   void found_anew(Time now, std::uint64_t group, Index index, std::string state, Effects& out);
+  // Another node has founded that group, behind the end of this log. This node becomes a follower without a vote, and
+  // keeps its entries until the group's leader sends a snapshot. Until then its configuration names only `contact`.
+  void join_group(Time now, std::uint64_t group, NodeId contact, Effects& out);
   // More than snapshot_threshold applied entries are in the log, and no live peer is being sent the snapshot that
   // compaction would replace (or it is much too long).
   bool wants_compaction(Time now) const;

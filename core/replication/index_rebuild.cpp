@@ -6,7 +6,6 @@
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/peer/listing.hpp"
-#include "core/replication/verdict.hpp"
 
 namespace sd::replication {
 
@@ -72,7 +71,9 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
   const auto listing = reply.status == Status::ok ? peer::decode_listing(bytes.text(), oid()) : std::nullopt;
   if (!listing) return false;
   listed_end_ = next_ + std::min(listed_end_ - next_, listing->end.value - oid().value);
-  blind_through_[from] = listing->blind_through;
+  Answer& absent = unlisted_[from] = {from, {}, listing->blind_through != 0, 0, {}, listing->blind_through};
+  absent.ruined = absent.declared_lost =
+      absent.incomplete && reply.cause == peer::ObjectReply::Cause::drives_declared_lost;
   const std::uint64_t created = context_.state.find(context_.vid)->created_index;
   for (const peer::Listed& object : listing->objects)
     if (object.strip <= peer::max_strips && (object.version == Version{} || object.version.log_index() >= created))
@@ -111,9 +112,9 @@ void IndexRebuild::add_unlisted() {
   question.acting = question.places = question.periods.back().acting;
   question.created_index = context_.state.find(context_.vid)->created_index;
   question.patience_over = context_.gives_up_unflushed();
-  for (const auto& [node, blind] : blind_through_)
+  for (const auto& [node, answer] : unlisted_)
     if (std::ranges::any_of(question.periods, [&](const Period& p) { return member_set::contains(p.acting, node); }))
-      question.answers.push_back({node, {}, blind != 0, 0, {}, blind});
+      question.answers.push_back(answer);
   const Verdict::Outcome outcome = judge(question).outcome;
   if (outcome == Verdict::Outcome::decided || SD_BUG(lost_is_unwritten))
     add(0, 0);

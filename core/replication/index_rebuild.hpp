@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "core/replication/context.hpp"
+#include "core/replication/verdict.hpp"
 
 namespace sd::replication {
 
@@ -35,9 +36,9 @@ class IndexRebuild {
   std::uint64_t next_, end_;  // data objects
   std::uint64_t listed_end_;
   std::map<Oid, std::vector<peer::StripAt>> listed_;
-  std::map<NodeId, std::uint64_t> blind_through_;
-  bool mapping_ = false;       // the step asks for the blocks of the strips of `next_`
-  std::uint32_t present_ = 0;  // the pieces in which they have some
+  std::map<NodeId, Answer> unlisted_;  // what each node would reply about an object that it has not listed
+  bool mapping_ = false;               // the step asks for the blocks of the strips of `next_`
+  std::uint32_t present_ = 0;          // the pieces in which they have some
   bool blocked_ = false;
   std::string entries_;
 };

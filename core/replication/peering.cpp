@@ -27,7 +27,9 @@ sd::replication::Answer answer_of(NodeId from, const Reply& reply) {
   const std::uint64_t blind_through = reply.blind_through | reply.chunks;  // the latter below lost_disk_level
   Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}, blind_through};
   answer.interrupted = reply.cause == Reply::Cause::interrupted;
-  answer.ruined = reply.cause == Reply::Cause::damage || (blind_through & Reply::blind_by_damage) != 0;
+  answer.declared_lost = reply.cause == Reply::Cause::drives_declared_lost;
+  answer.ruined =
+      answer.declared_lost || reply.cause == Reply::Cause::damage || (blind_through & Reply::blind_by_damage) != 0;
   answer.blind_through &= ~Reply::blind_by_damage;
   if (reply.pending.empty()) return answer;
   answer.earlier.push_back(reply.version);
@@ -485,6 +487,11 @@ Next Peering::establish() {
   const bool nothing = winner_ == Version{};
   const bool skipped = nothing && !object_.redundancy.coded() && SD_BUG(show_unwritten_zeros);
   if (may_exclude_ && object_.oid.is_data()) find_surplus();
+  // A drive that is taken back may have a newer write that was never acknowledged.
+  const auto misses_drive = [](const Answer& answer) {
+    return answer.reply.incomplete && answer.reply.blind_through != 0;
+  };
+  if (context_.state.level >= disasters_level && std::ranges::any_of(answers_, misses_drive)) final_ = false;
   if (final_ || skipped || SD_BUG(skip_peering) || SD_BUG(skip_establish)) return conclude();
   SD_SOMETIMES(true, establishes);
   SD_SOMETIMES(nothing, establishes_nothing);

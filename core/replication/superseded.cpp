@@ -13,7 +13,7 @@ namespace {
 bool was_written_in(const Question& q, std::size_t period) {
   return std::ranges::any_of(q.answers, [&](const Answer& answer) {
     const std::uint64_t written = answer.version.log_index();
-    return written >= q.periods[period].log_index &&
+    return !answer.version.is_marker() && written >= q.periods[period].log_index &&
            (period + 1 == q.periods.size() || written < q.periods[period + 1].log_index);
   });
 }

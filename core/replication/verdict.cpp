@@ -24,9 +24,9 @@ bool kept_since(const Period& period, const Answer& answer) {
 // The replica stores an incomplete copy, so even flushed writes may have gone to the others only.
 bool may_be_excluded(const Answer& answer) { return answer.incomplete && (answer.blind_through == 0 || answer.ruined); }
 
-// A lost drive is never accepted, because it can be taken back.
+// Accepting damage does not include a missing drive, because that can be taken back.
 bool is_accepted(const Period& period, const Answer& answer) {
-  return period.forced && (!answer.incomplete || answer.ruined);
+  return answer.declared_lost || (period.forced && (!answer.incomplete || answer.ruined));
 }
 
 // Its copy has every write of the period that was flushed.
@@ -92,8 +92,10 @@ bool never_acknowledged(const Question& q, Version version) {
 // Too few are left for the object to be made of what they held.
 bool too_many_given_up(const Period& period, const Question& q) {
   const auto is_lost = [&](const Answer& answer) {
-    return period.forced && answer.ruined && contains(period.acting, answer.from);
+    return (answer.declared_lost ? answer.is_blind(period) : period.forced && answer.ruined) &&
+           contains(period.acting, answer.from);
   };
+  if (over_before_the_disk(q, static_cast<std::size_t>(&period - q.periods.data()))) return false;
   if (period.given_up.empty() && std::ranges::none_of(q.answers, is_lost)) return false;
   std::size_t left = period.acting.size() - period.given_up.size();
   for (const Answer& answer : q.answers)
@@ -156,7 +158,7 @@ bool may_drop(const Question& q, Version version) {
     }
     if (kept_since(period, *answer) && answer->version < version) return true;
     unflushed = unflushed || (has_flushed(period, *answer) && answer->version < version);
-    blind = blind || (answer->is_blind(period) && !period.forced);
+    blind = blind || (answer->is_blind(period) && !period.forced && !answer->declared_lost);
   }
   return (all_answered && (unflushed || !blind)) || (unflushed && q.patience_over);
 }

@@ -11,7 +11,7 @@
 //   No wait is needed if the winner is from a later epoch: the peering that led to it had this epoch covered.
 // - A member that has lost a drive, part of a journal or the object's metadata is *blind*: it may have lost what was
 //   flushed, too. Its answer covers no epoch from before that, and what it lacks proves nothing. If nobody else covers
-//   the epoch, the object waits, for the drive or for an operator.
+//   the epoch, the object waits for the drive, or for an operator to declare the loss.
 // - A replica with an incomplete copy may have been excluded from writes for lack of space. However long the others
 //   stay away, its answer covers no epoch, and it does not count as a survivor when they are declared lost.
 //   An interrupted copy does cover, if the winner is no older than it: no write has passed that replica by.
@@ -58,6 +58,7 @@ struct Answer {
   std::uint64_t blind_through = 0;  // as in peer::ObjectReply
   bool interrupted = false;         // incomplete, and not excluded since it was complete at `version`
   bool ruined = false;              // incomplete, and damage hides what it was
+  bool declared_lost = false;       // ruined, because it may have been on a drive that was declared lost
 
   bool can_be_at(Version wanted) const;
   bool is_blind(const Period& period) const { return period.log_index <= blind_through; }

@@ -153,7 +153,7 @@ void Changes::absorb(Object& o, const journal::Record& record, std::uint64_t seq
     case Kind::begin_sync:
       o.meta.incomplete = true;
       o.meta.interrupted = record.mask != 0;
-      if (o.meta.version == Version{}) o.meta.version = record.version;
+      o.meta.version = std::max(o.meta.version, record.version);
       break;
     case Kind::chunk: absorb_chunk(o, record, crcs, slices); break;
     case Kind::repair: put_blocks(o, record.first, crcs, slices[0]); break;

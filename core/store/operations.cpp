@@ -675,7 +675,7 @@ Executed Operations::execute_remove(Object& o, const Op& op) {
 }
 
 Executed Operations::execute_begin_sync(Object& o, const Op& op) {
-  const bool gets_version = o.meta.version == Version{} && op.version != Version{};
+  const bool gets_version = o.meta.version < op.version;
   const bool interrupted = (op.mask != 0 || SD_BUG(exclusion_looks_interrupted)) && o.exists && o.pending.empty() &&
                            (!o.meta.incomplete || o.meta.interrupted);
   if (!o.exists || !o.meta.incomplete || o.meta.torn || gets_version || interrupted != o.meta.interrupted) {

@@ -113,6 +113,16 @@ void Reads::locate_pending(Read& r, Piece& piece, const PendingPart& part, std::
   for (std::uint32_t i = 0; i < piece.count; ++i) r.crcs.push_back(data.checksum(index + i));
 }
 
+// An object that was lost as a whole stores 0 for its checksums.
+static std::uint32_t wanted_crc(const Object& o, std::uint32_t stored) {
+  return o.meta.lossy && stored == 0 ? LostBlocks::unknown_crc : stored;
+}
+
+// A copy or a scrub would log every chunk of a lost object.
+bool Reads::is_worth_logging(const Read& r, std::uint32_t stored_crc) {
+  return r.purpose != Purpose::read_chunk || wanted_crc(*r.object, stored_crc) != LostBlocks::unknown_crc;
+}
+
 // An allocated block in a hole of the newest overlay that has it is lost: see LostBlocks. The file is not asked, since
 // it may be punched there just now.
 bool Reads::is_in_hole(const Object& o, std::uint32_t block) {
@@ -138,7 +148,8 @@ void Reads::take_lost_block(Read& r, Piece& piece) {
   if (r.purpose == Purpose::read_chunk)
     r.chunk.damaged |= static_cast<std::uint16_t>(1u << (piece.first % blocks_per_chunk));
   ++context_.counts.damaged_blocks;
-  context_.notice("object " + to_string(o.key) + ": block " + std::to_string(piece.first) + " is lost");
+  if (is_worth_logging(r, r.crcs.back()))
+    context_.notice("object " + to_string(o.key) + ": block " + std::to_string(piece.first) + " is lost");
 }
 
 void Reads::start(Read& r) {
@@ -288,8 +299,9 @@ void Reads::check(Read& r, Piece& piece, Slice&& data) {
     if (r.status == Status::ok) r.status = Status::damaged;
     SD_SOMETIMES(true, block_damaged);
     context_.counts.damaged_blocks += bad;
-    context_.notice("object " + to_string(r.object->key) + ": " + std::to_string(bad) +
-                    " damaged blocks, the first is " + std::to_string(first_bad));
+    if (is_worth_logging(r, r.crcs[piece.crc_at + first_bad - piece.first]))
+      context_.notice("object " + to_string(r.object->key) + ": " + std::to_string(bad) +
+                      " damaged blocks, the first is " + std::to_string(first_bad));
   }
   piece.data = std::move(data);
   if (piece.data.size() > std::size_t{piece.count} * block_size)
@@ -303,7 +315,7 @@ void Reads::take_good_blocks(const Read& r, StoreDone& d) {
   for (const auto& piece : r.pieces)
     for (std::uint32_t i = 0; i < piece.count; ++i) {
       if ((r.chunk.damaged >> ((piece.first + i) % blocks_per_chunk) & 1) != 0)
-        d.damaged_crcs.push_back(r.crcs[piece.crc_at + i]);
+        d.damaged_crcs.push_back(wanted_crc(*r.object, r.crcs[piece.crc_at + i]));
       else
         d.data.push_back(piece.data.part(std::size_t{i} * block_size, block_size));
     }

@@ -66,6 +66,7 @@ class Reads {
   };
 
   Read& begin(Object& o, Purpose purpose);
+  static bool is_worth_logging(const Read& r, std::uint32_t stored_crc);
   void add_pieces(Read& r, std::uint32_t first, std::uint32_t count);
   Piece next_piece(Read& r, std::uint32_t first, std::uint32_t end);
   void locate(Read& r, Piece& piece, extent::Range range);

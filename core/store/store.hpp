@@ -188,6 +188,16 @@ struct StoreDone {
   std::vector<ListedVersion> listed;  // list: see VersionTable::list
 };
 
+// Of two results of `query` at one node: the first copy is incomplete, and shows that the node has acknowledged writes,
+// or was excluded from writes, that the second one lacks. That happens when a drive is taken back.
+inline bool outranks(const StoreDone& incomplete, const StoreDone& whole) {
+  if (!incomplete.info.incomplete || whole.info.incomplete || (!whole.info.exists && whole.pending.empty()))
+    return false;
+  const Version known = incomplete.info.version,
+                held = whole.pending.empty() ? whole.info.version : whole.pending.back().version;
+  return known > held || (known.is_marker() && known.log_index() == held.log_index());
+}
+
 // Blocks of a chunk whose contents nobody has any more. Reads of them answer damaged, until they are overwritten whole
 // or repaired.
 struct LostBlocks {
@@ -374,7 +384,7 @@ class StoreCalls {
   // leaves the object incomplete with its old version, so that the copying can begin again; of the chunks that were put
   // any may be there. Chunks of which nothing was here are written once, straight to the object's file and past the
   // page cache, if begin_sync has been flushed (see placer.hpp); all else goes through the journal like writes.
-  // `initial`: the version of an object that has none yet; other than {0, 0} from reserve_level on only.
+  // `initial`: its version is at least this afterwards; other than {0, 0} from reserve_level on only.
   void begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects, Version initial = {});
   // As begin_sync, from causes_level on. An object that was complete, with nothing pending, counts as *interrupted*
   // until end_sync or begin_sync: its version is the last one that it acknowledged.

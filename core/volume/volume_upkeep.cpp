@@ -65,7 +65,8 @@ void Volume::on_state(Time now, VolumeEffects& out) {
   enter(now, out, [&] {
     if (generation == context_.generation) {
       if (floor_lowered) objects_.on_serving();
-    } else if (power_.on_generation() || state.forced_at > context_.generation || has_alarm(*vdi)) {
+    } else if (power_.on_generation() || std::max(state.forced_at, state.declared_at) > context_.generation ||
+               has_alarm(*vdi)) {
       give_up();  // the stored index may be older than the one in memory
     } else {
       begin_generation(generation, std::exchange(at_ranges_level_, state.level >= ranges_level) && !broken &&

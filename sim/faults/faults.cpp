@@ -466,42 +466,8 @@ bool Faults::lose_majority() {
   if (config.data_strips > 1) return false;  // one node has too few strips
   if (any_active(losses | network_cuts | bit(FaultClass::drain) | bit(FaultClass::replace)) || !world_.redundant())
     return false;
-  const std::uint32_t survivor = any_node();
-  const std::uint32_t others = ((1u << config.nodes) - 1) & ~(1u << survivor);
-  world_.trace("faults", "all nodes but " + std::to_string(survivor) + " are lost for good");
-  for (auto& machine : world_.nodes) {
-    if (machine->id() == survivor) continue;
-    machine->die(true);
-    machine->wipe();
-  }
-  keep(FaultClass::lose_majority, others, survivor, config.lease + config.heartbeat * 20 + any_length());
+  lose_all_but_survivors();
   return true;
-}
-
-// The operator retries until the node leads alone, since a power loss can undo the command. Only then new nodes start.
-void Faults::go_on_alone(Active& fault) {
-  NodeMachine& survivor = *world_.nodes[fault.other];
-  const auto is_up = [](const auto& each) { return each.second.up; };
-  const bool alone = survivor.running() && survivor.node()->state().replaced_group != 0 &&
-                     std::ranges::count_if(survivor.node()->state().members, is_up) == 1;
-  if (!alone || !survivor.node()->status(survivor.local_time()).leader) {
-    if (survivor.running() && !alone)
-      if (const std::string why = survivor.found_anew(); !why.empty())
-        world_.trace("faults", "the operator has to wait: " + why);
-    return keep(FaultClass::lose_majority, fault.targets, fault.other, milliseconds(200));
-  }
-  // Its log may end with an epoch without it. The operator then runs the command again, as `dog` advises.
-  const cluster::State& state = survivor.node()->state();
-  const auto awaits_others = [&](const cluster::EpochRecord& epoch) {
-    const auto at = std::ranges::find(epoch.members, survivor.standing().id, &cluster::RingMember::id);
-    return epoch.log_index >= state.forced_at && (at == epoch.members.end() || !at->up);
-  };
-  if (std::any_of(state.epochs.begin(), state.epochs.end() - 1, awaits_others)) {
-    survivor.order(cluster::GiveUp{});
-    return keep(FaultClass::lose_majority, fault.targets, fault.other, milliseconds(200));
-  }
-  for (auto& machine : world_.nodes)
-    if (fault.targets >> machine->id() & 1) machine->start();
 }
 
 bool Faults::lose_zone() {
@@ -576,6 +542,7 @@ bool Faults::may_lose_drive_too() const {
              (fault.targets == 0 || (fault.targets >> machine->id() & 1));
     };
     if (status.misses_disk || machine->stopping() || std::ranges::any_of(active_, is_hit)) return false;
+    if (status.recovery.objects_without_space > 0) return false;  // its last drive may be a crowded one
     up -= state.is_up(status.id, status.incarnation);
   }
   const cluster::Placement placement(state);
@@ -593,9 +560,24 @@ void Faults::lose_disk() {
   world_.trace("faults", "disk " + std::to_string(disk) + " of node " + std::to_string(node) + " fails");
   wiped_ = true;
   if (std::ranges::count(world_.nodes[node]->disks_in_use(), disk) > 0) struck_ |= bit(FaultClass::disk_loss);
-  world_.nodes[node]->lose_disk(disk);
+  const bool returns = world_.newest_state().level >= disasters_level && choose(3) == 0;
+  if (returns)
+    world_.nodes[node]->disconnect_drive(disk);
+  else
+    world_.nodes[node]->lose_disk(disk);
   world_.member_died();  // beyond the plan, unflushed writes may have depended on this drive
+  if (returns) keep(FaultClass::disk_loss, 1u << node, disk, milliseconds(10) + choose(milliseconds(400)));
   keep(FaultClass::disk_loss, 1u << node, 0, seconds(2) + any_length());
+}
+
+// The operator restarts the node with --take-back-disks.
+void Faults::take_drive_back(const Active& fault) {
+  NodeMachine& machine = *world_.nodes[static_cast<std::uint32_t>(std::countr_zero(fault.targets))];
+  if (fault.other == 0 || !machine.running() || any_active(losses)) return;
+  world_.trace("faults", "drive " + std::to_string(fault.other) + " of " + machine.name() + " is taken back");
+  machine.die(false);
+  machine.take_drive_back(static_cast<std::uint8_t>(fault.other));
+  machine.start();
 }
 
 // A node with one drive numbers a plugged drive differently after a restart, which SimDisk cannot follow.
@@ -961,6 +943,7 @@ void Faults::undo(Active& fault) {
     case FaultClass::journal_rot: await_journal_recovery(fault); break;
     case FaultClass::hang: end_hang(fault); break;
     case FaultClass::dark_takeover: go_on_with_takeover(fault); break;
+    case FaultClass::disk_loss: take_drive_back(fault); break;
     case FaultClass::lose_majority: go_on_alone(fault); break;
     case FaultClass::late_writes: {
       // First one way, to whoever has taken over; then for all, in a second call.

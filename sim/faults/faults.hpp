@@ -69,6 +69,7 @@ class Faults {
   bool relabel();
   void wipe_one();
   void lose_disk();
+  void take_drive_back(const Active& fault);
   void damage_journal();
   void await_journal_recovery(Active& fault);
   bool plug_drive();
@@ -97,6 +98,7 @@ class Faults {
   void undrain(Active& fault);
   void go_on_replacing(Active& fault);
   bool lose_majority();
+  void lose_all_but_survivors();
   void go_on_alone(Active& fault);
   std::uint32_t owner() const;  // of a disk, as a node that serves knows it; config.nodes: none
   void narrow(std::uint32_t node, std::uint32_t kb_per_second);
@@ -117,6 +119,7 @@ class Faults {
   FaultSet struck_ = 0;
   bool rotted_ = false;
   std::uint64_t left_behind_at_ = 0;  // log index
+  std::uint64_t lost_group_ = 0;      // whose majority was lost last
   bool wiped_ = false;
   bool lied_ = false;  // a drive may hold data that it has reported as durable, and that is not
   bool exceeded_plan_ = false;

@@ -90,6 +90,9 @@ class SimDisk {
   // One of the machine's disks (FileId::disk) is gone for good; whatever is asked of it fails.
   void fail_disk(std::uint8_t disk);
   bool has_failed(std::uint8_t disk) const { return failed_disks_.contains(disk); }
+  // The drive fails every request meanwhile, and keeps its files.
+  void disconnect(std::uint8_t disk) { failed_disks_.insert(disk); }
+  void reconnect(std::uint8_t disk) { failed_disks_.erase(disk); }
 
   // Flips one stored bit of a file of this kind; the copy on the medium, so that it stays. False if there is nothing to
   // damage. In an extents file, guests' data counts as `object` and all else as `object_meta`.

@@ -188,6 +188,16 @@ void NodeMachine::give_seeds() {
 
 void NodeMachine::lose_disk(std::uint8_t number) {
   disk.fail_disk(number);
+  disconnect_drive(number);
+}
+
+void NodeMachine::take_drive_back(std::uint8_t number) {
+  disk.reconnect(number);
+  options_.take_back_disks = true;
+}
+
+void NodeMachine::disconnect_drive(std::uint8_t number) {
+  disk.disconnect(number);
   world_.circumstances.lost_volatile = true;
   disk.durability.drive_lost(number);
   if (!node_) return;
@@ -203,9 +213,9 @@ std::vector<std::uint8_t> NodeMachine::disks_in_use() const {
   return numbers;
 }
 
-std::string NodeMachine::found_anew() {
+std::string NodeMachine::found_anew(std::vector<NodeId> survivors) {
   if (!node_) return "it does not run";
-  const std::string why = node_->found_anew(local(now()), effects_);
+  const std::string why = node_->found_anew(local(now()), std::move(survivors), effects_);
   after_step(12);
   return why;
 }

@@ -47,6 +47,8 @@ class NodeMachine final : public Host {
   void wipe();            // a new disk; the process must not run
   void lose_directory();  // only drive 0 is new, and the operator has the node rebuilt from the others
   void lose_disk(std::uint8_t disk);
+  void disconnect_drive(std::uint8_t number);  // likewise, but it keeps its contents
+  void take_drive_back(std::uint8_t number);   // at the next start
   // FileId::disk of those that its process uses, or did last.
   std::vector<std::uint8_t> disks_in_use() const;
   std::uint8_t drives() const { return static_cast<std::uint8_t>(1 + options_.disks.size()); }
@@ -74,8 +76,9 @@ class NodeMachine final : public Host {
     options_.security.node = keys.node;
     set_keys(std::move(keys));
   }
-  std::string found_anew();               // an operator: go on alone, the majority is lost; empty, or why not
-  bool order(cluster::CommandBody body);  // as an operator, through this node; false: it cannot
+  std::string found_anew(
+      std::vector<NodeId> survivors = {});  // an operator: go on alone, the majority is lost; empty, or why not
+  bool order(cluster::CommandBody body);    // as an operator, through this node; false: it cannot
 
   void on_tick(const Event& event);
   void on_disk_done(const Event& event);

@@ -1,8 +1,11 @@
-// A node of the old configuration returns after a forced recovery. It must stop, whenever its connections were made.
+// After a lost majority, survivors rejoin with their objects. A node that cannot must stop, whenever its connections
+// were made.
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug_list.hpp"
+#include <algorithm>
+
 #include "sim/scenarios/scenario.hpp"
+#include "sim/with_bug_test.hpp"
 
 namespace sd::sim {
 namespace scenario_forced_recovery_test {
@@ -27,7 +30,7 @@ testing::AssertionResult stops_with_advice(Scenario& s) {
 
 // The survivor's pings connect the two before the returning node has read its log.
 testing::AssertionResult return_with_slow_drive(Time read_time) {
-  Scenario s({.detours = true});
+  Scenario s({.release = disasters_level - 1, .detours = true});
   force_recovery(s);
   s.disk(outdated).config.read_min = s.disk(outdated).config.read_max = read_time;
   s.start({outdated});
@@ -36,7 +39,7 @@ testing::AssertionResult return_with_slow_drive(Time read_time) {
 
 // It reaches only a new node, which connects to it before joining the survivor.
 testing::AssertionResult return_as_seed() {
-  Scenario s({});
+  Scenario s({.release = disasters_level - 1});
   force_recovery(s);
   s.partition({survivor}, {outdated, replaced});
   s.wipe(replaced);
@@ -56,6 +59,90 @@ TEST(ForcedRecovery, AnOldNodeStopsHoweverSlowlyItStarts) {
 }
 
 TEST(ForcedRecovery, AnOldNodeLearnsOfItFromANodeThatJoinedLater) { EXPECT_TRUE(return_as_seed()); }
+
+// Loses all voters but one.
+struct LostMajority {
+  static constexpr std::uint32_t objects = 24;
+
+  explicit LostMajority(const Shape& shape) : s(shape) {
+    EXPECT_TRUE(s.until([&] { return s.status(0).voters.size() == 3; }));
+    s.machine(0).order(cluster::SetGrace{600'000});
+    EXPECT_TRUE(s.write_all(0, objects));
+    EXPECT_EQ(s.flush(0), Scenario::Answer::ok);
+    for (std::uint32_t node = shape.nodes; node-- > 0;)
+      (lost.size() < 2 && s.status(node).voter ? lost : left).push_back(node);
+    for (const std::uint32_t node : left) ids.push_back(s.status(node).id);
+    s.cut_power(lost);
+    s.run(4 * s.lease_end());
+  }
+  void force() {
+    const auto end_of_log = [&](std::uint32_t node) {
+      return std::pair(s.status(node).last_term, s.status(node).last_index);
+    };
+    founder = std::ranges::max(left, {}, end_of_log);
+    EXPECT_EQ(s.machine(founder).found_anew(ids), "");
+  }
+  std::string settle() {
+    if (!s.until([&] { return s.serving() == left.size(); }))
+      return "survivors stay out: " + s.trouble() + s.troubles();
+    return s.settle_without(lost);
+  }
+
+  Scenario s;
+  Scenario::Nodes lost, left;
+  std::vector<NodeId> ids;
+  std::uint32_t founder = 0;
+};
+
+TEST(ForcedRecovery, SurvivorsRejoinWithTheirObjects) {
+  for (const std::uint32_t shards : {1U, 2U}) {
+    LostMajority cluster({.nodes = 4, .objects = LostMajority::objects, .shards = shards});
+    cluster.force();
+    EXPECT_EQ(cluster.settle(), "");
+  }
+}
+
+TEST(ForcedRecovery, SurvivorsRejoinIfOneLosesPowerOnTheWay) {
+  for (std::uint32_t effects = 1; effects < 24; effects += 2) {
+    LostMajority cluster({.nodes = 4, .objects = LostMajority::objects});
+    Scenario& s = cluster.s;
+    const std::uint64_t old_group = s.status(cluster.left[0]).group;
+    cluster.force();
+    const std::uint32_t victim = cluster.left[effects / 2 % 2];
+    s.kill_after(victim, effects / 2 + 1, true);
+    s.run(seconds(1));
+    s.start({victim});
+    s.run(4 * s.lease_end());
+    if (s.status(cluster.founder).group == old_group) cluster.force();
+    EXPECT_EQ(cluster.settle(), "") << effects;
+  }
+}
+
+TEST(ForcedRecovery, ALostVoterRejoinsIfItReturns) {
+  LostMajority cluster({.nodes = 4, .objects = LostMajority::objects});
+  cluster.force();
+  ASSERT_TRUE(cluster.s.until([&] { return cluster.s.serving() == 2; }));
+  cluster.s.start({cluster.lost[0]});
+  ASSERT_TRUE(cluster.s.until([&] { return cluster.s.serving() == 3; })) << cluster.s.trouble();
+  EXPECT_EQ(cluster.s.settle(), "");
+}
+
+// The operator has forced a node that was only cut off, and the majority has created a VDI meanwhile.
+std::string meet_a_newer_log() {
+  Scenario s({});
+  s.partition({survivor}, {outdated, replaced});
+  s.run(4 * s.lease_end());
+  EXPECT_EQ(s.create_disk("newer", outdated), "");
+  s.kill({outdated, replaced});
+  EXPECT_EQ(s.machine(survivor).found_anew(), "");
+  s.heal_network();
+  s.start({outdated});
+  return stops_with_advice(s) && s.trouble().contains("log is newer") ? "" : "it has given up its log";
+}
+
+TEST(ForcedRecovery, ANodeWithANewerLogKeepsItAndStops) {
+  expect_only_with_bug(SimBug::newer_log_rejoins, meet_a_newer_log);
+}
 
 #ifdef SD_SIM_BUGS
 TEST(PlantedBugs, EarlyHandshakesStayValid) {

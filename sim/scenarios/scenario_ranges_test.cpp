@@ -11,13 +11,6 @@ namespace scenario_ranges_test {
 
 using Answer = Scenario::Answer;
 
-void expect_only_with_bug([[maybe_unused]] SimBug bug, const std::function<std::string()>& script) {
-  EXPECT_EQ(script(), "");
-#ifdef SD_SIM_BUGS
-  EXPECT_NE(with_bug(bug, script), "");
-#endif
-}
-
 // On running nodes, for each of the first objects of a VDI.
 std::vector<std::uint32_t> copies_of(Scenario& s, std::uint32_t objects, std::uint32_t vdi = 0) {
   std::vector<std::uint32_t> copies(objects);

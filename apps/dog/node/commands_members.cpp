@@ -1,4 +1,4 @@
-// Commands about members that come and go: draining, the grace time, and going on after a loss for good.
+// Commands about members that come and go: draining and the grace time.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,6 +9,7 @@
 
 #include "apps/dog/cluster/pools.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/disaster/force.hpp"
 #include "apps/dog/output/table.hpp"
 
 namespace sd::dog {
@@ -110,49 +111,6 @@ void grace(const Options& options, Client& client, const std::string& time) {
     fmt::print("Recovery starts when a node has been down for {}.\n", grace_text(report.grace_ms));
 }
 
-void recover_force(const Options& options, Client& client, bool yes, bool damaged) {
-  const auto report = cluster_report(client);
-  const bool no_majority = report.leader == 0;
-  if (damaged && (no_majority || !report.waits_for.empty()))
-    throw CommandError(
-        exit_code::not_now,
-        "nodes that are down may have intact copies; start them, or declare them lost without --damaged");
-  if (!no_majority && report.waits_for.empty() && !damaged)
-    throw CommandError(exit_code::failed, "there is nothing to force: no data is waiting for a node that is down");
-  std::string names;
-  for (const auto& address : report.waits_for) names += "\n  " + client.names().text(address);
-  std::string warning = "These nodes will be declared permanently lost:" + names + "\n\n";
-  if (no_majority)
-    warning +=
-        "No majority of the voters is reachable. This node will continue alone, with a new cluster log.\n"
-        "  - Recent changes to VDIs, owners and members that this node has not received are lost.\n"
-        "  - All other nodes are rejected; each can rejoin only as a new node, with a new data directory. Keep the "
-        "old\n"
-        "    directories until `dog vdi check` passes for every VDI.\n"
-        "  - If the missing nodes are only partitioned, they keep running, and there will be two clusters.\n";
-  warning +=
-      "  - Writes stored only on the lost nodes are lost: those objects revert to the version on other nodes, or "
-      "become\n"
-      "    unreadable if there is none.\n";
-  if (damaged) warning = "Objects without an intact copy will stop waiting for one.\n\n";
-  warning +=
-      "  - Writes stored only in a damaged journal are lost: those objects revert to older data.\n"
-      "  - An object whose metadata is damaged in every copy is unreadable until it is rewritten.";
-  confirm_loss(warning, yes);
-  client.call(client::RecoverForce{no_majority});
-  if (options.json) {
-    fmt::print("{}\n", json({{"given_up", report.waits_for}, {"new_configuration", no_majority}}).dump(2));
-  } else if (damaged) {
-    fmt::print("The damaged copies are accepted.\n");
-  } else if (no_majority) {
-    fmt::print(
-        "This node continues alone. If `dog cluster info` shows that data is still waiting for other nodes, run the "
-        "same command again to declare them lost.\n");
-  } else {
-    fmt::print("{} declared lost.\n", counted(report.waits_for.size(), "node is", "nodes are"));
-  }
-}
-
 }  // namespace
 
 void add_membership_commands(CLI::App& app, const Options& options, Client& client) {
@@ -179,16 +137,9 @@ void add_membership_commands(CLI::App& app, const Options& options, Client& clie
   sub->add_option("TIME", *time, "Duration such as 90s, 10m, 1h30m or 2d; 0 starts recovery immediately");
   sub->callback([&options, &client, time] { grace(options, client, *time); });
 
-  auto yes = std::make_shared<bool>(false);
   auto* recover = cluster->add_subcommand("recover", "Control recovery, or continue after nodes are permanently lost")
                       ->require_subcommand(1);
-  sub = recover->add_subcommand("force", "Declare the awaited nodes lost; data stored only on them is lost");
-  sub->footer(examples({{"dog cluster recover force", "shows what would be lost, and asks"},
-                        {"dog -a 10.0.0.1 cluster recover force", "without a majority, 10.0.0.1 continues alone"}}));
-  sub->add_flag("--yes", *yes, "Do not ask for confirmation");
-  auto damaged = std::make_shared<bool>(false);
-  sub->add_flag("--damaged", *damaged, "With all nodes up, accept what damaged journals or metadata have lost");
-  sub->callback([&options, &client, yes, damaged] { recover_force(options, client, *yes, *damaged); });
+  add_force_command(*recover, options, client);
 }
 
 }  // namespace sd::dog

@@ -121,6 +121,7 @@ void ClusterRequests::on(ClusterStatus&) {
   report.waits_for = waits_for(call_.backend);
   report.recovery_off = state.recovery_off;
   report.starting = status.starting;
+  report.missing_drives = missing_drives(state);
   call_.report(report);
 }
 
@@ -199,7 +200,7 @@ void ClusterRequests::on(AlterClusterCopy& request) {
 void ClusterRequests::on(RecoverForce& request) {
   if (request.new_configuration) {
     call_.audit("force a new cluster configuration with this node alone");
-    if (const std::string why = call_.backend.force_new_configuration(); !why.empty())
+    if (const std::string why = call_.backend.force_new_configuration(std::move(request.survivors)); !why.empty())
       return call_.fail(SdError::invalid_parms, why);
     return call_.done(Success{});
   }
@@ -208,6 +209,29 @@ void ClusterRequests::on(RecoverForce& request) {
   Waiting waiting;
   waiting.what = "declare the nodes that are down lost";
   call_.propose(cluster::GiveUp{}, std::move(waiting));
+}
+
+void ClusterRequests::on(DeclareLoss& request) {
+  const cluster::State& state = call_.backend.state();
+  if (call_.backend.status().leader_id == 0)
+    return call_.fail(SdError::again, "no leader: a majority of the voters cannot be reached");
+  if (state.level < disasters_level)
+    return call_.fail(SdError::no_support, "naming what is lost needs format level 6; run `dog upgrade finalize`");
+  if (request.nodes.size() > limits::max_members) return call_.fail(SdError::invalid_parms, "too many nodes");
+  cluster::DeclareLoss loss{.nodes = std::move(request.nodes), .damaged = request.damaged};
+  for (const NodeId id : loss.nodes)
+    if (state.is_up(id))
+      return call_.fail(SdError::invalid_parms, call_.backend.name_of(id) + " is up; nothing was declared lost");
+  for (const MissingDrives& of_node : request.drives) {
+    if (!state.member(of_node.node) || of_node.drives.size() > cluster::MissingDrive::max_of_node)
+      return call_.fail(SdError::invalid_parms, "no node has these drives; nothing was declared lost");
+    std::vector<cluster::MissingDrive>& drives = loss.drives[of_node.node].drives;
+    drives.clear();
+    for (const auto& [id, last_used] : of_node.drives) drives.push_back({id, last_used});
+  }
+  Waiting waiting;
+  waiting.what = "declare nodes or drives lost";
+  call_.propose(std::move(loss), std::move(waiting));
 }
 
 }  // namespace sd::client

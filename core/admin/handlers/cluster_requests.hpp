@@ -21,6 +21,7 @@ class ClusterRequests {
   void on(NodeDrain& request);
   void on(GraceTime& request);
   void on(RecoverForce& request);
+  void on(DeclareLoss& request);
   void on(ClusterAlterCopy& request);
   void on(AlterClusterCopy& request);
 

@@ -41,6 +41,11 @@ void NodeRequests::on(NodeDetail&) {
   report.commit_index = s.commit_index;
   report.applied_index = s.applied_index;
   report.last_index = s.last_index;
+  report.last_term = s.last_term;
+  report.group = s.group;
+  report.stored_level = s.stored_level;
+  if (s.leader_id == 0)
+    for (const Endpoint& address : call_.backend.known_nodes()) report.known_nodes.push_back(to_string(address));
   report.epoch = call_.backend.state().epoch();
   report.objects = s.objects;
   report.journal_used = s.journal_used;

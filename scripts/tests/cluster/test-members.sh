@@ -69,12 +69,7 @@ check_exit 64 'there will be two clusters' "it warns, and asks for --yes" dog_on
 check "an operator makes node 1 go on alone" wait_until 20 "the order to be taken" dog_on 1 cluster recover force --yes
 check "it serves" wait_until 20 "it to serve" reads_back 1 disk
 check "and can be written" write_data 1 disk
-# It may have given up before anybody sees that it answers.
-SD_SHEEP_ARGS="--seed $SD_BIND:$(node_port 1)" start_node 0 >/dev/null 2>&1
-check "node 0 comes back, and gives up: it has no part in the new configuration" wait_until 20 "node 0 to end" node_dead 0
-check "its log says what to do" grep -q 'start with an empty data directory; keep the old one' "$(node_log 0)"
-rm -rf "$(node_dir 0)"
-SD_SHEEP_ARGS="--seed $SD_BIND:$(node_port 1)" check "with an empty directory it joins as a new node" start_node 0
+SD_SHEEP_ARGS="--seed $SD_BIND:$(node_port 1)" check "node 0 comes back with its directory" start_node 0
 check "it is up" wait_until 30 "two members" sees_nodes 1 2
 check "what was written is there, through it" wait_until 30 "the data" reads_back 0 disk
 

@@ -1,0 +1,81 @@
+"""The commands of "Nodes lost for good" and "A drive was missing" in docs/troubleshooting.md keep what has survived."""
+import shutil
+
+import nbd
+
+from local_cluster import LIGHT, wait_until
+from ports import HOST
+
+OBJECTS, OBJECT = 24, 4 << 20
+
+
+def fill(node, name, *options):
+    node.dog("vdi", "create", name, OBJECTS * OBJECT, *options)
+    client = nbd.NBD()
+    client.connect_uri(node.nbd_uri(name))
+    for index in range(OBJECTS):
+        client.pwrite(b"d" * 4096, index * OBJECT)
+    client.flush()
+    client.shutdown()
+
+
+def readable(node, name):
+    client = nbd.NBD()
+    client.connect_uri(node.nbd_uri(name))
+    count = 0
+    for index in range(OBJECTS):
+        try:
+            assert client.pread(4096, index * OBJECT) == b"d" * 4096
+            count += 1
+        except nbd.Error:
+            pass
+    return count
+
+
+def reports(node, code):
+    return f'"{code}"' in node.run_dog("--json", "cluster", "check").stdout
+
+
+def test_survivors_of_a_lost_majority_keep_their_objects(cluster):
+    nodes = cluster.start(4, *LIGHT, each=[["-z", zone + 1] for zone in range(4)])
+
+    def voters():
+        addresses = {entry["address"] for entry in nodes[0].dog("node", "list") if entry["voter"]}
+        return [node for node in nodes if f"{HOST}:{node.port}" in addresses]
+
+    wait_until("three voters", lambda: len(voters()) == 3)
+    *lost, voter = voters()
+    outdated, = set(nodes) - {*lost, voter}
+    fill(voter, "early")
+    outdated.kill()
+    voter.dog("vdi", "create", "late", "4M")
+    for node in lost:
+        node.kill()
+    outdated.start()
+
+    results = []
+    wait_until("the forced recovery", lambda: results.append(
+        outdated.run_dog("cluster", "recover", "force", "--yes")) or results[-1].returncode == 0)
+    assert f"{HOST}:{voter.port}" in results[-1].stdout and "with 2 nodes" in results[-1].stdout
+    assert {vdi["name"] for vdi in outdated.dog("vdi", "list")} == {"early", "late"}
+    if voter.dog("cluster", "info")["waits_for"]:
+        assert len(voter.dog("cluster", "recover", "force", "--yes")["given_up"]) == 2
+    assert readable(outdated, "early") == OBJECTS
+
+
+def test_a_dead_drive_of_a_running_node_costs_only_its_objects(cluster):
+    drives = [cluster.directory / name for name in "abc"]
+    node, = cluster.start(1, *LIGHT, "--disks-only", *(f"--disk={drive}" for drive in drives))
+    fill(node, "single")
+    refused = node.run_dog("cluster", "recover", "force", f"{HOST}:{node.port}", "--yes")
+    assert refused.returncode == 1 and "nothing to force" in refused.stderr
+    on_drive = {path.name for path in drives[2].rglob("00??????????????")}
+    assert on_drive
+    shutil.rmtree(drives[2])
+    wait_until("the loss", lambda: reports(node, "DATA_UNAVAILABLE"))
+
+    asked = node.run_dog("cluster", "recover", "force", f"{HOST}:{node.port}")
+    assert asked.returncode == 64 and str(drives[2]) in asked.stdout + asked.stderr
+    node.dog("cluster", "recover", "force", f"{HOST}:{node.port}", "--yes")
+    wait_until("recovery", lambda: not reports(node, "RECOVERING"))
+    assert readable(node, "single") == OBJECTS - len(on_drive)
