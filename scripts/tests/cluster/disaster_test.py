@@ -32,6 +32,10 @@ def readable(node, name):
     return count
 
 
+def objects_on(drive):
+    return len({path.name for path in drive.rglob("00??????????????")})
+
+
 def reports(node, code):
     return f'"{code}"' in node.run_dog("--json", "cluster", "check").stdout
 
@@ -69,13 +73,14 @@ def test_a_dead_drive_of_a_running_node_costs_only_its_objects(cluster):
     fill(node, "single")
     refused = node.run_dog("cluster", "recover", "force", f"{HOST}:{node.port}", "--yes")
     assert refused.returncode == 1 and "nothing to force" in refused.stderr
-    on_drive = {path.name for path in drives[2].rglob("00??????????????")}
-    assert on_drive
-    shutil.rmtree(drives[2])
+    wait_until("write-back", lambda: sum(map(objects_on, drives)) == OBJECTS)
+    dead = max(drives, key=objects_on)
+    lost = objects_on(dead)
+    shutil.rmtree(dead)
     wait_until("the loss", lambda: reports(node, "DATA_UNAVAILABLE"))
 
     asked = node.run_dog("cluster", "recover", "force", f"{HOST}:{node.port}")
-    assert asked.returncode == 64 and str(drives[2]) in asked.stdout + asked.stderr
+    assert asked.returncode == 64 and str(dead) in asked.stdout + asked.stderr
     node.dog("cluster", "recover", "force", f"{HOST}:{node.port}", "--yes")
     wait_until("recovery", lambda: not reports(node, "RECOVERING"))
-    assert readable(node, "single") == OBJECTS - len(on_drive)
+    assert readable(node, "single") == OBJECTS - lost
