@@ -40,6 +40,11 @@ class AddressBook {
   void ended(NodeId node, Incarnation incarnation);
   // The incarnation that introduced itself last, if it is over.
   std::optional<Incarnation> over(NodeId node) const;
+  // Another incarnation has introduced itself last.
+  bool has_restarted(NodeId node, Incarnation incarnation) const {
+    const auto at = introduced_.find(node);
+    return at != introduced_.end() && at->second.incarnation != incarnation;
+  }
 
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;

@@ -210,10 +210,16 @@ void Leader::erase_learner(Time now, NodeId node) {
 // --- Removal
 
 // A removal that nobody can commit now would wait in this node's log, and be held against those that are back by then.
+// A voter that has asked to leave does not count: it is about to exit.
 bool Leader::hears_majority(Time now) const {
   const auto& voters = context_.raft->config().voters;
+  const auto is_exiting = [&](const cluster::Member& member) {
+    return (member.left || leadership_->is_leaving(member.id, member.incarnation)) &&
+           !context_.book.has_restarted(member.id, member.incarnation);
+  };
   const auto heard = std::ranges::count_if(voters, [&](NodeId voter) {
     if (voter == context_.self()) return true;
+    if (const auto* member = context_.state.member(voter); member && is_exiting(*member)) return false;
     const auto address = context_.book.address_of(context_.state, voter);
     return hears(now, voter) && !(address && context_.links.refused(*address));
   });

@@ -83,7 +83,13 @@ class Leadership {
                              const std::function<bool(const cluster::Member&)>& is_gone);
 
   // A member leaves by itself: it gets no lease any more.
-  void on_leaving(NodeId member, Incarnation incarnation) { watches_[member].removing = incarnation; }
+  void on_leaving(NodeId member, Incarnation incarnation) {
+    watches_[member].removing = watches_[member].leaving = incarnation;
+  }
+  bool is_leaving(NodeId member, Incarnation incarnation) const {
+    const MemberWatch* watch = watch_of(member);
+    return watch && watch->leaving == incarnation;
+  }
   bool is_removing(NodeId member, Incarnation incarnation) const {
     const MemberWatch* watch = watch_of(member);
     return watch && watch->removing == incarnation;
@@ -126,6 +132,7 @@ class Leadership {
     // Its removal; this incarnation gets no lease any more.
     std::optional<Time> remove_proposed;
     std::optional<Incarnation> removing;
+    std::optional<Incarnation> leaving;  // it has asked for that
     std::optional<Time> join_proposed, expel_proposed, forget_proposed;
     std::optional<Time> absent_since;
     std::optional<Time> stranger_since;  // a learner that is no member
