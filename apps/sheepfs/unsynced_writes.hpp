@@ -1,4 +1,4 @@
-// The writes of one file that no fsync has covered. A connection answers for its own writes: if they are lost, its
+// The writes of one file that no fsync has covered. A connection tracks its own writes: if they are lost, its
 // flush fails. But a file gets a new connection when it grows or has been idle, and fsync must cover the earlier ones.
 #pragma once
 #include <algorithm>

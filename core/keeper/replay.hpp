@@ -15,7 +15,7 @@ class Replay {
     impossible,  // a partial write to a lost block, or a VDI that has become read-only
   };
 
-  // `alarm`: the cluster::Keeper::alarm_at that it answers.
+  // `alarm`: the cluster::Keeper::alarm_at that it is for.
   Replay(std::uint64_t alarm, std::vector<IoRequest> changes) : alarm_(alarm), left_(std::move(changes)) {}
 
   // Calls send(IoRequest&&) for each change that may start now.

@@ -110,7 +110,7 @@ class Client {
  private:
   enum class State : std::uint8_t {
     greeting,
-    resume,  // the answer to that option is awaited, likewise the next three
+    resume,  // the reply to that option is awaited, likewise the next three
     structured_reply,
     set_meta_context,
     go,

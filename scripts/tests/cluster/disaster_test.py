@@ -1,9 +1,10 @@
 """The commands of "Nodes lost for good" and "A drive was missing" in docs/troubleshooting.md keep what has survived."""
 import shutil
+import subprocess
 
 import nbd
 
-from local_cluster import LIGHT, wait_until
+from local_cluster import BINARIES, LIGHT, wait_until
 from ports import HOST
 
 OBJECTS, OBJECT = 24, 4 << 20
@@ -65,6 +66,32 @@ def test_survivors_of_a_lost_majority_keep_their_objects(cluster):
     if voter.dog("cluster", "info")["waits_for"]:
         assert len(voter.dog("cluster", "recover", "force", "--yes")["given_up"]) == 2
     assert readable(outdated, "early") == OBJECTS
+
+
+def test_a_node_with_a_newer_log_than_the_chosen_one_returns_as_a_new_node(cluster):
+    newer, lost, chosen = cluster.start(3, *LIGHT)
+    wait_until("three voters", lambda: all(entry["voter"] for entry in newer.dog("node", "list")))
+    fill(chosen, "early")
+    chosen.kill()
+    wait_until("a new VDI", lambda: newer.run_dog("vdi", "create", "late", "4M").returncode in (0, 3))
+    newer.kill()
+    lost.kill()
+    chosen.start()
+    force = ("cluster", "recover", "force", "--own-log", "--yes")
+    wait_until("the forced recovery", lambda: chosen.run_dog(*force).returncode == 0)
+    wait_until("a leader", lambda: not reports(chosen, "NO_MAJORITY"))
+    if chosen.dog("cluster", "info")["waits_for"]:
+        chosen.dog("cluster", "recover", "force", "--yes")
+    assert readable(chosen, "early") == OBJECTS
+
+    newer.options += ["--seed", f"{HOST}:{chosen.port}"]
+    command = [BINARIES / "sheep", "-b", HOST, "-p", newer.port, *newer.options, newer.directory]
+    result = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == 3 and "log is newer" in result.stdout + result.stderr
+    newer.directory.rename(cluster.directory / "kept")
+    newer.start()
+    wait_until("two nodes", lambda: sum(entry["up"] for entry in chosen.dog("node", "list")) == 2)
+    assert readable(newer, "early") == OBJECTS
 
 
 def test_a_dead_drive_of_a_running_node_costs_only_its_objects(cluster):

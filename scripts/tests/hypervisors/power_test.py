@@ -44,6 +44,7 @@ def test_every_synced_file_is_right_and_the_file_system_clean(rack, front, tmp_p
             guest.run("touch /tmp/end; wait; sync && test ! -e /tmp/failed")
         guest.run("umount /disk && mount /dev/vda /disk")
         assert int(guest.run("cd /disk && md5sum -c -s /tmp/sums && wc -l </tmp/sums")) >= LOSSES * FILES
+        # grep exits with 1 when it counts 0. A failed umount prints no count, so it still fails the comparison.
         assert guest.run("cd / && umount /disk && dmesg | grep -Eic 'i/o error|ext4-fs (error|warning)' || true") == "0"
     assert rack.replays() > 0
     subprocess.run(["qemu-img", "convert", "-f", "raw", "-O", "raw", exported(node), tmp_path / "copy"], check=True)
