@@ -367,6 +367,7 @@ void World::on_phase() {
                                               "copies are not restored in time",
                                               ""};
   watch_circumstances();
+  faults->acknowledge_doubts();
   bool all_idle = true;
   for (const auto& guest : guests) all_idle = all_idle && guest->idle();
   if (op) op->poll();

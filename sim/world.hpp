@@ -180,6 +180,7 @@ class World {
   std::unique_ptr<Faults> faults;
   std::unique_ptr<Checkers> checkers;
   Watcher* watcher = nullptr;
+  bool restarts_after_exits = true;  // false: the script judges a node's exit
 
  private:
   enum class Phase : std::uint8_t {

@@ -32,6 +32,7 @@ void add_recovery_commands(CLI::App& app, const Options& options, Client& client
 void add_vdi_commands(CLI::App& app, const Options& options, Client& client);
 void add_snapshot_commands(CLI::App& app, const Options& options, Client& client);
 void add_flatten_command(CLI::App& vdi, const Options& options, Client& client);
+void add_loss_command(CLI::App& vdi, const Options& options, Client& client);
 void add_data_commands(CLI::App& app, const Options& options, Client& client);
 void add_backup_commands(CLI::App& app, const Options& options, Client& client);
 void add_archive_commands(CLI::App& app, const Options& options, Client& client);
@@ -78,6 +79,7 @@ inline const char* unless_plain(const Options& options, const char* text, const 
 }
 inline Table::Cell text_cell(const std::string& text) { return {text.empty() ? "-" : text}; }
 inline json text_or_null(const std::string& text) { return text.empty() ? json() : json(text); }
+json loss_json(const client::LossSummary& loss);  // null: none; a count is null until it is known
 Table::Cell size_cell(std::uint64_t bytes);
 inline Table::Cell quota_cell(std::uint64_t bytes) { return bytes == 0 ? Table::Cell{"-"} : size_cell(bytes); }
 inline Table::Cell known_size_cell(std::optional<std::uint64_t> bytes) {

@@ -178,8 +178,8 @@ void check(const sd::options::CommandLine& app, const Arguments& a) {
                     "--disks-only --disk {0} /var/lib/sheepdog/sheep",
                     a.directory));
   if (a.disks_only && a.disks.empty()) throw sd::options::Misuse("--disks-only", "cannot be used without --disk");
-  if (a.rebuild_directory && (a.disks.empty() || a.seeds.empty()))
-    throw sd::options::Misuse("--rebuild-directory", "needs the node's data drives (--disk) and another node (--seed)");
+  if (a.rebuild_directory && a.disks.empty())
+    throw sd::options::Misuse("--rebuild-directory", "needs the node's data drives (--disk)");
   if (a.store_mb != 0 && a.store != "extent" && sd::runtime::layout_of(a.directory) != sd::runtime::StoreLayout::extent)
     throw sd::options::Misuse("--store-size", "cannot be used without --store extent");
   if (a.gateway && app.given("--class"))

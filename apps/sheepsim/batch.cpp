@@ -70,7 +70,7 @@ class ProbeTable {
 int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& options, bool keep_going,
                bool show_probes) {
   const auto start = RealClock::now();
-  BatchSummary summary(options.protection);
+  BatchSummary summary(options);
   std::uint64_t steps = 0;
   std::uint64_t simulated = 0;
   std::uint64_t operations = 0;

@@ -56,7 +56,7 @@ runs::Words BatchSummary::forced_by(const std::vector<std::string>& words) const
 Outcome BatchSummary::print(const std::vector<std::string>& words) const {
   if (skipped_ > 0) fmt::print("{} seeds skipped, because they cannot have what the words ask for\n", skipped_);
   if (counted() == 0) return Outcome::skipped;
-  return faults_.print(forced_by(words)) ? Outcome::ok : Outcome::liveness;
+  return disasters_ || faults_.print(forced_by(words)) ? Outcome::ok : Outcome::liveness;
 }
 
 }  // namespace sd::sim

@@ -1,5 +1,6 @@
 // What the seeds of a batch have really tested.
 #pragma once
+#include "apps/sheepsim/child.hpp"
 #include "apps/sim_runs/fault_tally.hpp"
 #include "child.hpp"
 
@@ -7,7 +8,7 @@ namespace sd::sim {
 
 class BatchSummary {
  public:
-  explicit BatchSummary(bool protection) : protection_(protection) {}
+  explicit BatchSummary(const BatchOptions& options) : protection_(options.protection), disasters_(options.disasters) {}
 
   void add(const Report& report);
   std::uint64_t counted() const { return faults_.seeds(); }  // without the skipped seeds
@@ -17,7 +18,7 @@ class BatchSummary {
  private:
   runs::Words forced_by(const std::vector<std::string>& words) const;
 
-  bool protection_;
+  bool protection_, disasters_;
   std::uint64_t skipped_ = 0;
   runs::FaultTally faults_;
 };

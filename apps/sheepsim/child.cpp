@@ -18,6 +18,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "memory_archive.hpp"
+#include "sim/disasters/run.hpp"
 #include "sim/protection/run.hpp"
 
 namespace sd::sim {
@@ -169,6 +170,8 @@ const SimBugInfo* find_bug(const std::string& name) {
 }
 
 Report run_here(std::uint64_t seed, const BatchOptions& options, TraceSink* sink, bool remember_hashes) {
+  if (options.disasters)
+    return disasters::run_seed(seed, options.overrides, make_memory_archive, sink, remember_hashes);
   return options.protection ? protection::run_seed(seed, options.overrides, make_memory_archive, sink, remember_hashes)
                             : run_seed(seed, options.overrides, sink, remember_hashes);
 }

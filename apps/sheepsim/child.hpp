@@ -21,6 +21,7 @@ struct BatchOptions {
   std::vector<std::string> overrides;
   SimBug bug = SimBug::count;  // count: none
   bool protection = false;     // runs have two clusters: see sim/protection/run.hpp
+  bool disasters = false;      // runs exceed the redundancy: see sim/disasters/run.hpp
   unsigned jobs = 1;
   unsigned seconds_per_seed = 120;  // of processor time; more is a failure of liveness
 };

@@ -32,12 +32,13 @@ void ClusterSimulator::run(const runs::Run& first, std::uint64_t last_seed, cons
 }
 
 runs::Words ClusterSimulator::full_words(const runs::Run& run) const {
-  if (options_.protection) return run.words;
+  if (options_.protection || options_.disasters) return run.words;
   const auto config = config_of(run.seed, run.words);
   return config ? runs::split(full_text(*config), ' ') : run.words;
 }
 
 std::vector<runs::Words> ClusterSimulator::reductions(const runs::Run& run) const {
+  if (options_.disasters) return disaster_reductions(run);
   return options_.protection ? protection_reductions(run) : cluster_reductions(run);
 }
 

@@ -10,9 +10,11 @@ runs::Result result_of(std::uint64_t seed, const Report& report);
 class ClusterSimulator final : public runs::Simulator {
  public:
   // Each run brings its own words and planted bug.
-  explicit ClusterSimulator(const BatchOptions& options) : options_(options), summary_(options.protection) {}
+  explicit ClusterSimulator(const BatchOptions& options) : options_(options), summary_(options) {}
 
-  std::string name() const override { return options_.protection ? "protection" : "cluster"; }
+  std::string name() const override {
+    return options_.disasters ? "disasters" : options_.protection ? "protection" : "cluster";
+  }
   std::string command() const override { return "sheepsim"; }
   int nondeterminism_code() const override { return static_cast<int>(Outcome::nondeterminism); }
   void run(const runs::Run& first, std::uint64_t last_seed, const OnResult& each) override;

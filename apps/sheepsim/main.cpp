@@ -19,6 +19,7 @@
 #include "scale.hpp"
 #include "seed_hashes.hpp"
 #include "sim/checkers/recorded_history.hpp"
+#include "sim/disasters/plan.hpp"
 #include "sim/protection/plan.hpp"
 #include "sim/words.hpp"
 #include "single_run.hpp"
@@ -38,6 +39,7 @@ int refuse(const std::string& why) {
 
 // Empty if the words are good. A misspelt word must not pass for a test of what it names.
 std::string check_words(const BatchOptions& options) {
+  if (options.disasters) return disasters::check_words(options.overrides);
   if (options.protection) return protection::check_words(options.overrides);
   for (const std::string& word : options.overrides)
     if (!is_understood(word)) return "not understood: " + word;
@@ -49,9 +51,11 @@ std::string check_words(const BatchOptions& options) {
 std::expected<runs::SavedRun, std::string> load(const std::string& file, BatchOptions& options) {
   auto saved = runs::read_saved_run(file);
   if (!saved) return saved;
-  if (saved->simulator != "protection" && (options.protection || saved->simulator != "cluster"))
-    return std::unexpected(file + " is a run of the simulator \"" + saved->simulator +
-                           "\"; sheepsim replays cluster (without --protection) and protection, servicesim s3 and nfs");
+  options.disasters = saved->simulator == "disasters";
+  if (!options.disasters && saved->simulator != "protection" && (options.protection || saved->simulator != "cluster"))
+    return std::unexpected(
+        file + " is a run of the simulator \"" + saved->simulator +
+        "\"; sheepsim replays cluster (without --protection), protection and disasters, servicesim s3 and nfs");
   options.protection = saved->simulator == "protection";
   // A full configuration stays whole: later words are forced on it.
   const runs::Words& words = saved->run.words;
@@ -125,6 +129,7 @@ int main(int argc, char** argv) {
   app.option("--seed", seed, "run one seed");
   app.option("--seeds", range, "run many: A..B");
   app.flag("--protection", options.protection, "run two clusters with a mirror, groups, schedules and the trash");
+  app.flag("--disasters", options.disasters, "exceed the redundancy, and let an operator follow the advice");
   app.option("--soak", soak_time,
              "run new seeds for this long (90s, 30m, 8h) and save each failure; --seed gives the "
              "first")
@@ -168,7 +173,7 @@ int main(int argc, char** argv) {
       "final_power, check_every, data_strips, disks, loops, shards, disk_loss, cache_file, baselines, snapshots, "
       "datagrams, "
       "extents, upgrade, upgrade_from, pools; faults=a,b or none; FAULT=1 or 0; mix=a,b. With --protection: faults, "
-      "chaos_ms, and SWITCH=1 or 0");
+      "chaos_ms, and SWITCH=1 or 0. With --disasters: SWITCH=1 or 0");
   if (const auto code = app.parse(argc, argv, 1)) return *code;
   std::optional<runs::SavedRun> saved;
   if (app.given("--replay")) {
@@ -178,6 +183,9 @@ int main(int argc, char** argv) {
     if (!app.given("--soak")) seed = saved->run.seed;
     if (bug_name.empty()) bug_name = saved->run.bug;
   }
+  if (options.disasters &&
+      (options.protection || pairs || show_probes || !decisions_to_write.empty() || !decisions_to_replay.empty()))
+    return refuse("--disasters takes no decision files, --pairs, --probes or --protection");
   if (options.protection && (pairs || !decisions_to_write.empty() || !decisions_to_replay.empty()))
     return refuse("--protection takes no decision files or --pairs");
   if ((keep || do_shrink) && (app.given("--seeds") || app.given("--soak")))

@@ -31,11 +31,11 @@ std::optional<SeedResult> first_catch(std::uint64_t first, std::uint64_t last, B
 
 bool catch_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug,
                RecordedSeeds& recorded) {
-  const auto table = steered_bugs(options.protection);
+  const auto table = steered_bugs(options);
   const auto steering = std::ranges::find(table, bug.id, &Steering::bug);
   const bool steered = steering != table.end() && options.overrides.empty();
   if (steered) {
-    options.overrides = words_of(*steering, options.protection);
+    options.overrides = words_of(*steering, options);
     last = first + std::min(last - first, most_steered_seeds - 1);
   }
   const auto start = RealClock::now();
@@ -58,7 +58,7 @@ bool catch_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, co
 
 bool catch_bugs(std::uint64_t first, std::uint64_t last, const BatchOptions& options, RecordedSeeds& recorded) {
   std::size_t tried = 0, caught = 0;
-  for (const Steering& each : steered_bugs(options.protection)) {
+  for (const Steering& each : steered_bugs(options)) {
     ++tried;
     if (catch_bug(first, last, options, *std::ranges::find(sim_bugs, each.bug, &SimBugInfo::id), recorded)) ++caught;
   }

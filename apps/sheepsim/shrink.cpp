@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "apps/sim_runs/words.hpp"
+#include "sim/disasters/run.hpp"
 #include "sim/features.hpp"
 #include "sim/protection/run.hpp"
 #include "sim/words.hpp"
@@ -60,6 +61,13 @@ std::vector<runs::Words> protection_reductions(const runs::Run& run) {
   runs::add_smaller_number(words, "chaos_ms", 500, smaller);
   for (const auto& [name, on] : protection::switches_of(plan))
     if (on) smaller.push_back(runs::with(words, name, "0"));
+  return smaller;
+}
+
+std::vector<runs::Words> disaster_reductions(const runs::Run& run) {
+  std::vector<runs::Words> smaller;
+  for (const auto& [name, on] : disasters::switches_of(disasters::plan_of(run.seed, run.words)))
+    if (on) smaller.push_back(runs::with(run.words, name, "0"));
   return smaller;
 }
 

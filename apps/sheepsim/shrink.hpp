@@ -8,4 +8,6 @@ namespace sd::sim {
 std::vector<runs::Words> cluster_reductions(const runs::Run& run);
 std::vector<runs::Words> protection_reductions(const runs::Run& run);
 
+std::vector<runs::Words> disaster_reductions(const runs::Run& run);
+
 }  // namespace sd::sim

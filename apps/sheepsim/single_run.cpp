@@ -7,6 +7,7 @@
 
 #include "apps/sim_runs/commands.hpp"
 #include "cluster_simulator.hpp"
+#include "sim/disasters/run.hpp"
 #include "sim/protection/run.hpp"
 #include "sim/words.hpp"
 #include "stopwatch.hpp"
@@ -41,6 +42,7 @@ class Both final : public TraceSink {
 };
 
 std::string configuration(std::uint64_t seed, const BatchOptions& options) {
+  if (options.disasters) return disasters::to_text(disasters::plan_of(seed, options.overrides));
   if (options.protection) return protection::to_text(protection::plan_of(seed, options.overrides));
   const auto config = config_of(seed, options.overrides);
   return config ? to_text(*config) : "";
@@ -74,7 +76,7 @@ int one_seed(std::uint64_t seed, const BatchOptions& options, bool log, const st
                                   static_cast<double>(report.simulated) / 1e9 / real);
   runs::print_result(result);
   if (result.skipped()) return result.exit_code;
-  BatchSummary summary(options.protection);
+  BatchSummary summary(options);
   summary.add(report);
   summary.print(options.overrides);
   if (page_file.empty()) return result.exit_code;

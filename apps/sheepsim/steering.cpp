@@ -144,16 +144,39 @@ constexpr Steering of_two_clusters[] = {
     {SimBug::trim_passes_barrier, "trims=1 lagging_logs=1 rollbacks=1 schedules=1 chaos_ms=10000"},
 };
 
+constexpr std::string_view small_disaster =
+    "coded=0 drives=0 extents=0 shards=0 snapshots=0 conversions=0 full_drives=0 restarts=0 majority=0 directories=0 "
+    "returns=1 twice=0 hasty=1";
+
+constexpr Steering of_disasters[] = {
+    {SimBug::old_copy_outranks_marker, "drives=1 full_drives=1 hasty=0"},
+    {SimBug::survivors_are_dropped, "majority=1 returns=0"},
+    {SimBug::declaration_takes_node, "drives=1 returns=0"},
+    {SimBug::mirror_sends_older, "mirror=1 returns=0"},
+    {SimBug::snapshots_never_change, "mirror=1 returns=0"},
+    {SimBug::overwrite_returned_copy, "returns=1"},
+    {SimBug::older_data_is_silent, "returns=0"},
+    {SimBug::fill_over_new_write, "returns=1"},
+    {SimBug::any_copy_ends_loss, "twice=1"},
+    {SimBug::copy_doubted_blocks, "snapshots=1 conversions=1"},
+    {SimBug::conversion_drops_loss, "conversions=1"},
+    {SimBug::old_log_is_current, "majority=1 returns=0"},
+};
+
 }  // namespace steering_table
 
-std::span<const Steering> steered_bugs(bool two_clusters) {
-  if (two_clusters) return steering_table::of_two_clusters;
+std::span<const Steering> steered_bugs(const BatchOptions& options) {
+  if (options.disasters) return steering_table::of_disasters;
+  if (options.protection) return steering_table::of_two_clusters;
   return steering_table::of_one_cluster;
 }
 
-std::vector<std::string> words_of(const Steering& steering, bool two_clusters) {
+std::vector<std::string> words_of(const Steering& steering, const BatchOptions& options) {
   std::vector<std::string> words;
-  for (const auto text : {two_clusters ? steering_table::small_pair : steering_table::small_cluster, steering.words})
+  for (const auto text : {options.disasters    ? steering_table::small_disaster
+                          : options.protection ? steering_table::small_pair
+                                               : steering_table::small_cluster,
+                          steering.words})
     for (const auto part : std::views::split(text, ' ')) {
       const std::string word(part.begin(), part.end()), key = word.substr(0, word.find('=') + 1);
       std::erase_if(words, [&](const std::string& other) { return other.starts_with(key); });

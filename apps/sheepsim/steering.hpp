@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "apps/sheepsim/child.hpp"
 #include "core/base/sim_bug_list.hpp"
 
 namespace sd::sim {
@@ -15,9 +16,9 @@ struct Steering {
   std::string_view words;  // where its runs differ from a small, short one without faults and features
 };
 
-std::span<const Steering> steered_bugs(bool two_clusters);
+std::span<const Steering> steered_bugs(const BatchOptions& options);
 
 // The words of the small run, and the entry's own. Of two words with the same key, the later one counts.
-std::vector<std::string> words_of(const Steering& steering, bool two_clusters);
+std::vector<std::string> words_of(const Steering& steering, const BatchOptions& options);
 
 }  // namespace sd::sim

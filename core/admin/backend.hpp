@@ -27,11 +27,12 @@ struct IoRequest {
     blocks,
     layers,
     pages,
-    refill
+    refill,
+    losses
   } kind = Kind::read;
   Vid vid = 0;
   std::uint64_t offset = 0;  // the range lies inside the VDI; may cross objects
-  // Not 0, except for flush; at most max_io for reads and writes. From check to pages: objects.
+  // Not 0, except for flush; at most max_io for reads and writes. From check to pages, and for losses: objects.
   std::uint32_t length = 0;
   bool fua = false;
   Payload data;                    // of a write: `length` bytes; of a refill: a Substitute
@@ -66,6 +67,7 @@ class Backend {
   // Of a vhost-user socket: why it cannot be created, or nothing; and its status.
   virtual std::string check_socket(const std::string&) { return {}; }
   virtual SocketStatus socket_status(const std::string&) { return {}; }
+  virtual bool holds(Oid) const { return false; }  // this node stores the object
   virtual UsageReport stored_objects() const { return {}; }
   virtual UsagePage usage(const SpaceUsage&) { return {}; }
   virtual TrafficReport traffic() const { return {}; }
@@ -85,7 +87,9 @@ class Backend {
   virtual std::uint64_t wall_s() const { return state().clock.wall_s; }  // by the clock of this node
   virtual Random& random() = 0;
   // For an operator who has lost the majority of the voters for good: this node goes on alone. Empty, or why not.
-  virtual std::string force_new_configuration(std::vector<NodeId> /*survivors*/) { return "not possible here"; }
+  virtual std::string force_new_configuration(std::vector<NodeId> /*survivors*/, bool /*were_cut_off*/) {
+    return "not possible here";
+  }
   virtual std::vector<Endpoint> known_nodes() const { return {}; }                // see ControlPlane
   virtual std::vector<NodeId> voters() const { return {}; }                       // of the cluster log
   virtual std::vector<NodeId> unreachable_voters() const { return {}; }           // while there is no leader

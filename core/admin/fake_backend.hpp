@@ -99,6 +99,7 @@ class FakeBackend final : public Backend {
       case IoRequest::Kind::blocks:
       case IoRequest::Kind::layers:
       case IoRequest::Kind::pages:
+      case IoRequest::Kind::losses:
       case IoRequest::Kind::refill: break;
       case IoRequest::Kind::check: data.push_back(pool_.copy_of(check_answer)); break;
       case IoRequest::Kind::map: {

@@ -9,6 +9,7 @@
 #include "core/admin/handlers/group_requests.hpp"
 #include "core/admin/handlers/list_requests.hpp"
 #include "core/admin/handlers/lock_requests.hpp"
+#include "core/admin/handlers/loss_requests.hpp"
 #include "core/admin/handlers/min_copies_requests.hpp"
 #include "core/admin/handlers/mirror_requests.hpp"
 #include "core/admin/handlers/node_requests.hpp"
@@ -34,9 +35,9 @@ struct Joined : Family... {
   using Family::on...;
 };
 using Families = Joined<AttachmentRequests, ClusterRequests, DataRequests, DiskRequests, GroupRequests, ListRequests,
-                        LockRequests, MinCopiesRequests, MirrorRequests, NodeRequests, ObjectRequests, PoolRequests,
-                        PropertyRequests, RecoveryRequests, RefusedRequests, ScheduleRequests, SecurityRequests,
-                        SidelineRequests, SnapshotRequests, TrashRequests>;
+                        LockRequests, LossRequests, MinCopiesRequests, MirrorRequests, NodeRequests, ObjectRequests,
+                        PoolRequests, PropertyRequests, RecoveryRequests, RefusedRequests, ScheduleRequests,
+                        SecurityRequests, SidelineRequests, SnapshotRequests, TrashRequests>;
 
 }  // namespace
 

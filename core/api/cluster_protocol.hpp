@@ -26,7 +26,8 @@ struct RecoverForce {  // -> Success
   bool new_configuration = false;
   static void fields(auto& s, auto&& f) { f(s.new_configuration); }
   std::vector<std::uint64_t> survivors = {};  // with it: the nodes that will rejoin. From disasters_level on
-  static void tagged_fields(auto& s, auto& f) { f.at(2)(s.survivors); }
+  bool were_cut_off = false;                  // likewise: the lost nodes may have served without them
+  static void tagged_fields(auto& s, auto& f) { f.at(2)(s.survivors, s.were_cut_off); }
 };
 // The drives that a running node misses, and that are not declared lost.
 struct MissingDrives {

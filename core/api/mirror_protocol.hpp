@@ -145,6 +145,14 @@ struct MirrorReport {  // -> Data(MirrorPlan)
   static void fields(auto& s, auto&& f) { f(s.report); }
 };
 
+// Fails if what the transfer has read may be older than the secondary's data. -> Success
+struct MirrorConfirm {
+  static constexpr std::uint32_t number = 1674;
+  static constexpr bool needs_current_state = true;
+  std::string name;
+  static void fields(auto& s, auto&& f) { f(s.name); }
+};
+
 // The blocks of objects [first, end) in which a snapshot may differ from `base`, or from zeros. -> Data(ChangePage)
 struct MirrorChanges {
   static constexpr std::uint32_t number = 1412;

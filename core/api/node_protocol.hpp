@@ -138,6 +138,7 @@ struct NodeReport {
   std::uint64_t group = 0, last_term = 0;
   std::uint8_t stored_level = 0;
   std::vector<std::string> known_nodes;  // addresses; only while there is no leader
+  bool has_lost_log = false;  // `group`, `last_index` and `last_term` are those of the copy on its drives, if any
   static void fields(auto& s, auto&& f) {
     f(s.id, s.incarnation, s.address, s.zone, s.vnodes, s.open, s.member, s.has_lease, s.serving, s.leader, s.leader_id,
       s.term, s.commit_index, s.applied_index, s.last_index, s.epoch, s.objects, s.journal_used, s.dirty_bytes,
@@ -149,7 +150,7 @@ struct NodeReport {
   static void tagged_fields(auto& s, auto& f) {
     f.at(60)(s.space_reserved);
     f.at(61)(s.space_for_guests);
-    f.at(62)(s.group, s.last_term, s.stored_level, s.known_nodes);
+    f.at(62)(s.group, s.last_term, s.stored_level, s.known_nodes, s.has_lost_log);
   }
 };
 // Not a field of NodeReport: released monitors reject a NodeReport that has grown.

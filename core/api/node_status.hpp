@@ -79,6 +79,7 @@ struct NodeStatus {
   Level stored_level = first_level;        // of the cluster; known also before the log is applied
   std::uint64_t objects = 0, journal_used = 0, dirty_bytes = 0;
   std::vector<DiskStatus> disks;
+  bool has_lost_log = false;      // it waits for a leader after --rebuild-directory
   bool lost_writes = false;       // a journal was damaged, and the objects are not all checked against other nodes yet
   bool misses_disk = false;       // it has lost one, and not every object has been copied to it again
   bool recovery_paused = false;   // its free space is reserved for client writes

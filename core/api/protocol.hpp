@@ -7,6 +7,7 @@
 #include "core/api/error.hpp"
 #include "core/api/finding.hpp"
 #include "core/api/lock_protocol.hpp"
+#include "core/api/loss_protocol.hpp"
 #include "core/api/mirror_protocol.hpp"
 #include "core/api/node_protocol.hpp"
 #include "core/api/pool_protocol.hpp"
@@ -62,7 +63,8 @@ using SdRequest =
           MirrorJobs, MirrorReport, MirrorHello, MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance,
           NodeLabelList, PoolList, PoolSet, PoolDelete, VdiSet, SetScrubPeriod, MirrorChanges, MirrorRepairs,
           MirrorStored, MirrorCheckedWrite, MirrorDigestBlocks, MirrorErase, MirrorSeed, MirrorBlockDigests, MirrorRead,
-          MirrorRefill, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss>;
+          MirrorRefill, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss, VdiLoss, AcknowledgeLoss,
+          LossPreview, MirrorConfirm>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 #include "core/api/lock_protocol.hpp"
+#include "core/api/loss_protocol.hpp"
 #include "core/api/protection_protocol.hpp"
 #include "core/cluster/vdi_properties.hpp"
 
@@ -221,6 +222,9 @@ struct VdiEntry {
   // Changes whenever unflushed writes may have been lost. A client that writes over several connections compares it
   // before its first write and after its flush.
   std::uint64_t write_losses = 0;
+  LossSummary loss = {};
+  std::uint64_t revision = 0;  // see cluster::contents_revision
+  bool is_revised = false;     // see cluster::is_revised
   static void fields(auto& s, auto&& f) {
     f(s.vid, s.name, s.size, s.copies, s.policy, s.owner, s.owner_address, s.deleting, s.next_copies, s.next_policy,
       s.moved, s.objects, s.snapshot, s.ready, s.lock, s.lock_address, s.lock_client, s.taken);
@@ -229,6 +233,7 @@ struct VdiEntry {
     f.at(19)(s.status);
     f.at(24)(s.returning);
     f.at(70)(s.write_losses);
+    f.at(80)(s.loss, s.revision, s.is_revised);
   }
 };
 struct PinEntry {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/codec.hpp"
+#include "core/base/index_entry.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 
@@ -118,6 +119,14 @@ bool Collector::is_clean(const cluster::Vdi& vdi, Oid oid) const {
   return cluster::is_clean(state_, vdi.pool, ObjectRange::of(oid)) || SD_BUG(collect_early);
 }
 
+// This node may have returned with the only copy of lost blocks. The owner's audit sets such copies aside.
+bool Collector::awaits_audit(const cluster::Vdi& vdi, Oid oid) const {
+  const cluster::LossRecord* loss = cluster::loss_of(state_, vdi.vid);
+  if (!loss || !(oid.is_data() ? loss->ranges.has_declared(oid.index()) : loss->ranges.has_declared())) return false;
+  const cluster::Member* self = state_.member(self_);
+  return cluster::is_audit_due(state_, vdi, *loss) || !self || !self->takes_writes();
+}
+
 bool Collector::may_read_index() {
   if (reads_all_pages_) return true;
   return pages_left_ > 0 && pages_left_-- > 0;
@@ -185,6 +194,10 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
     if (vdi->deleting) return true;  // being purged
     const bool index = oid == Oid::index_object(oid.vid(), oid.index());
     if ((!oid.is_data() && !index) || !is_clean(*vdi, oid)) return true;
+    if (awaits_audit(*vdi, oid)) {
+      again_ = true;
+      return true;
+    }
     const ActingSet acting = placement_.acting(*vdi, oid);
     if (oid.is_data()) {
       const Named named = is_named(now, *vdi, oid, out);
@@ -288,10 +301,8 @@ void Collector::on_page(Time now, NodeId from, const peer::ObjectReply& reply, R
     std::string bytes;
     for (const Slice& slice : reply.payload) bytes.append(slice.text());
     Reader entries(bytes);
-    for (auto& entry : page_.set) {
-      entry = static_cast<std::uint8_t>(entry | (entries.u32() != 0));
-      entries.u32();  // what it lacks
-    }
+    for (auto& entry : page_.set)
+      entry = static_cast<std::uint8_t>(entry | IndexEntry::decode(entries, page_.vid).may_name_object());
   } else if (reply.status == Status::damaged && page_.damaged++ < max_repairs) {
     repair_page(out);
     return;  // asked again
@@ -339,6 +350,11 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
     case Candidate::Step::look:
       if (!reply.exists || candidate.why == Why::own_index) break;
       candidate.info.version = reply.newest().is_marker() ? Version{} : reply.newest();
+      if (candidate.why == Why::leftover && cluster::is_of_lost_changes(state_, candidate.info.version)) {
+        found_lost_changes_ = state_.lost_changes == cluster::LostChanges::none;
+        again_ = true;
+        break;
+      }
       if (candidate.why == Why::orphan && candidate.info.version.log_index() >= candidate.generation &&
           !SD_BUG(collect_copies)) {
         again_ = true;

@@ -25,6 +25,7 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "core/base/time.hpp"
@@ -58,6 +59,8 @@ class Collector {
   const CollectorStats& stats() const { return stats_; }
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
+
+  bool take_lost_changes() { return std::exchange(found_lost_changes_, false); }
 
  private:
   static constexpr std::uint32_t page_entries = limits::block_size / limits::index_entry_size;
@@ -97,6 +100,7 @@ class Collector {
   bool is_clean(const cluster::Vdi& vdi, Oid oid) const;
   enum class Named : std::uint8_t { not_known_yet, perhaps, no };
   Named is_named(Time now, const cluster::Vdi& vdi, Oid oid, Requests& out);
+  bool awaits_audit(const cluster::Vdi& vdi, Oid oid) const;
   bool may_read_index();
   void read_page(Time now, Requests& out);
   void on_owner(Time now, NodeId from, const peer::ObjectReply& reply, Requests& out);
@@ -134,6 +138,7 @@ class Collector {
   std::map<Oid, unsigned> fruitless_;              // repairs of this epoch that left blocks damaged
   std::uint64_t last_number_ = 0;
   CollectorStats stats_;
+  bool found_lost_changes_ = false;
 };
 
 }  // namespace sd

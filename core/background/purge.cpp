@@ -23,8 +23,8 @@ void Purge::find_deleted(const cluster::State& state) {
 // The objects of one VDI and type are adjacent.
 static std::vector<Oid> objects_of(Vid vid, Oid from, std::size_t most, const Purge::Stored& stored) {
   std::vector<Oid> found;
-  for (const std::uint64_t type :
-       {std::uint64_t{0}, Oid::ledger_bit, Oid::index_bit, Oid::attribute_bit, Oid::vmstate_bit, Oid::inode_bit}) {
+  for (const std::uint64_t type : {std::uint64_t{0}, Oid::ledger_bit, Oid::index_bit, Oid::index_bit | Oid::ledger_bit,
+                                   Oid::attribute_bit, Oid::vmstate_bit, Oid::inode_bit}) {
     const Oid first{type | Oid::data(vid, 0).value}, last{first.value + UINT32_MAX};
     if (last < from) continue;
     const std::vector<Oid> next = stored(std::max(first, from), 1);

@@ -69,6 +69,19 @@ struct Oid {
   constexpr Vid vid() const { return static_cast<Vid>(value >> 32) & max_vid; }
   constexpr std::uint32_t index() const { return static_cast<std::uint32_t>(value); }
   constexpr bool is_data() const { return (value & type_bits) == 0; }
+  // The name under which a node keeps an outdated copy of this data or index object: core/base/loss_note.hpp.
+  constexpr Oid remains() const { return {value | ledger_bit}; }
+  constexpr bool is_remains() const { return (value & ledger_bit) != 0; }
+  constexpr Oid original() const { return {value & ~ledger_bit}; }
+  // Local objects belong to one drive, and to no VDI. They sort last: core/node/log_copy_writer.hpp.
+  static constexpr std::uint32_t log_copy_parts = 256;
+  static constexpr Oid log_copy(std::uint32_t number, std::uint32_t part) {
+    return {inode_bit | vmstate_bit | (std::uint64_t{number} * log_copy_parts + part)};
+  }
+  constexpr bool is_local() const { return value >= log_copy(0, 0).value; }
+  constexpr std::uint32_t log_copy_number() const {
+    return static_cast<std::uint32_t>((value - log_copy(0, 0).value) / log_copy_parts);
+  }
 
   friend constexpr auto operator<=>(Oid, Oid) = default;
 };

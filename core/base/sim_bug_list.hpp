@@ -165,6 +165,18 @@
   X(old_copy_outranks_marker, "the copy on a drive that is taken back replaces a later exclusion marker")             \
   X(move_ignores_damage, "a move between drives that meets a damaged block is only retried")                          \
   X(search_for_lost_blocks, "a replica searches for blocks that are recorded as lost")                                \
+  X(overwrite_returned_copy,                                                                                          \
+    "recovery overwrites the copy of a node or drive that returns after it was declared lost")                        \
+  X(older_data_is_silent, "peering continues from an older copy, and records no loss")                                \
+  X(fill_over_new_write, "a copy that returns also fills blocks that were overwritten since the loss")                \
+  X(any_copy_ends_loss, "any copy that returns ends the record of a loss, also an outdated one")                      \
+  X(copy_doubted_blocks, "a child copies blocks that may be older from its snapshot, and records nothing")            \
+  X(conversion_drops_loss, "a conversion copies blocks that may be older, and the record of them goes")               \
+  X(mirror_sends_older, "a mirror sends blocks that may be older over the secondary's newer ones")                    \
+  X(snapshots_never_change, "a backup skips the objects of a snapshot that a loss has changed")                       \
+  X(declaration_takes_node, "declaring a drive lost also gives up the other drives of its node")                      \
+  X(survivors_are_dropped, "after a lost majority, the nodes that survived are given up too")                         \
+  X(old_log_is_current, "a forced recovery assumes that the lost majority did not serve after the kept log ends")     \
   X(newer_log_rejoins, "a node rejoins after a forced recovery although its log is newer than the one that was kept") \
   X(keep_older_double, "of an object on two disks of a node the older one stays")                                     \
   X(lost_is_unwritten, "an object whose every copy was given up reads as zeros, as if it had never been written")     \

@@ -17,6 +17,7 @@
 #include "core/cluster/journal_marks.hpp"
 #include "core/cluster/keepers.hpp"
 #include "core/cluster/labels.hpp"
+#include "core/cluster/loss_record.hpp"
 #include "core/cluster/mirrors.hpp"
 #include "core/cluster/ownership.hpp"
 #include "core/cluster/pools.hpp"
@@ -325,7 +326,7 @@ using CommandBody =
           BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi,
           MarkRangesClean, SetScrubPeriod, MarkScrub, BeginRepairs, EraseInTransfer, NoteDamage, SeedTransfer,
           RegisterHolder, UnregisterHolder, KeepWrites, RecallKeeper, ReleaseKeeper, EvictKeeper, OutwaitAbsent,
-          DeclareLoss>;
+          DeclareLoss, NoteLoss, ReviseLoss, AcknowledgeLoss, NoteLostChanges>;
 
 struct Command {
   NodeId proposer = 0;

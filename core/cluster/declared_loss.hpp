@@ -41,8 +41,19 @@ bool are_declared_lost(const State& state, NodeId node, std::span<const MissingD
 
 // The end of a log that a forced recovery has replaced.
 struct LogEnd {
+  // The next log's index jumps ahead, so that no version of the old one, however late it turns up, is above a new one.
+  static constexpr std::uint64_t index_jump = 1U << 20;
   std::uint64_t term = 0, index = 0;
   friend auto operator<=>(const LogEnd&, const LogEnd&) = default;  // as Raft compares candidates
+};
+
+// A forced recovery.
+struct Founding {
+  NodeId founder = 0;
+  std::vector<NodeId> survivors = {};
+  std::uint64_t old_group = 0;
+  LogEnd old_end = {};
+  bool others_may_have_served = false;  // after this log ends
 };
 
 }  // namespace sd::cluster

@@ -9,7 +9,7 @@ namespace sd::cluster {
 
 namespace {
 
-bool may_read_from(const State& state, const std::string& name, Vid entry) {
+bool vdi_may_read_from(const State& state, const std::string& name, Vid entry) {
   for (const Vdi* each = state.find(name); each; each = state.find(each->parent))
     if (each->vid == entry || each->successor == entry) return true;
   return false;
@@ -26,7 +26,7 @@ MirrorDamage new_damage(const State& state, const Mirror& mirror, Oid oid) {
   const auto note = [&](const std::string& vdi, const std::string& reader) {
     const MirrorDamage::Object object{{vdi}, oid.is_data() ? oid.index() : MirrorDamage::index};
     if (is_replaced && std::ranges::count(mirror.checking.objects, object) > 0) return;
-    if (!mirror.damage.covers(object) && may_read_from(state, reader, oid.vid())) found.add(object);
+    if (!mirror.damage.covers(object) && vdi_may_read_from(state, reader, oid.vid())) found.add(object);
   };
   for (const auto& [name] : mirror.vdis.members)
     if (mirror.sends() || !mirror.checking.covers({{name}, MirrorDamage::index}))
@@ -72,6 +72,26 @@ std::vector<std::string> damaged_members(const Mirror& mirror) {
     if (all.anywhere || std::ranges::count(all.objects, member, &MirrorDamage::Object::first) > 0)
       names.push_back(member.text);
   return names;
+}
+
+bool may_read_from(const State& state, const Mirror& mirror, Vid entry) {
+  for (std::size_t i = 0; i < mirror.transfer.manifest.vdis.size(); ++i)
+    if (vdi_may_read_from(state, mirror.transfer.staging_name(i), entry)) return true;
+  return std::ranges::any_of(mirror.vdis.members,
+                             [&](const VdiName& member) { return vdi_may_read_from(state, member.text, entry); });
+}
+
+const Vdi* holds_mirror(const State& state, const Mirror& mirror) {
+  if (!mirror.sends() || mirror.current == 0 || SD_BUG(mirror_sends_older)) return nullptr;
+  for (const auto& [name] : mirror.vdis.members) {
+    const Vdi* vdi = state.find(name);
+    if (vdi && doubt_of(state, *vdi) != Doubt::none) return vdi;
+    for (const MirrorCut& cut : mirror.cuts)
+      if (const Vdi* snapshot = cut.unsent ? state.find(name + "@" + mirror_tag(cut.serial)) : nullptr;
+          snapshot && doubt_of(state, *snapshot) != Doubt::none)
+        return snapshot;
+  }
+  return nullptr;
 }
 
 bool has_effect(const State& state, const NoteDamage& note) {

@@ -329,6 +329,10 @@ struct NoteDamage {
   static void fields(auto& c, auto& f) { f(c.oid); }
 };
 bool has_effect(const State& state, const NoteDamage& note);
+// Whether a VDI of the mirror, or of its transfer, may share data of this entry.
+bool may_read_from(const State& state, const Mirror& mirror, Vid entry);
+// A member of a sending mirror that may have older data than the secondary, so nothing is sent. Null: none.
+const Vdi* holds_mirror(const State& state, const Mirror& mirror);
 
 struct Result;
 Objection objection(const State& state, const SetMirror& set);

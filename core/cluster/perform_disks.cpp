@@ -106,6 +106,7 @@ Result perform(State& state, std::uint64_t, const PurgeVdi& purge) {
   if (!vdi) return {Status::not_found};
   if (!vdi->deleting) return {Status::invalid};
   state.lookup.remove(*vdi);
+  state.losses.erase(vdi->vid);
   state.vdis.erase(vdi->vid);
   return {};
 }

@@ -63,6 +63,17 @@ void note_lost_volatile(const State& state, Member& member, std::uint64_t index)
   if (state.level >= keepers_level) member.lost_volatile_at = index;
 }
 
+EpochRecord next_epoch(const State& state, std::uint64_t index) {
+  EpochRecord record;
+  record.epoch = state.epoch() + 1;
+  record.log_index = index;
+  for (const auto& [id, member] : state.members)
+    if (member.has_share())
+      record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.takes_writes(), false});
+  if (state.level >= pools_level) record.layouts = layouts_of(state, record);
+  return record;
+}
+
 void begin_epoch(State& state, std::uint64_t index, bool concerns_all = false) {
   // A member whose zone is needed gets its share back, and may still stay out of the write path. Each return to the
   // ring changes what the others are needed for.
@@ -72,14 +83,7 @@ void begin_epoch(State& state, std::uint64_t index, bool concerns_all = false) {
     if (std::exchange(member.placed, true)) return_to_write_path(member);
     at = state.members.begin();
   }
-  EpochRecord record;
-  record.epoch = state.epoch() + 1;
-  record.log_index = index;
-  for (const auto& [id, member] : state.members)
-    if (member.has_share())
-      record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.takes_writes(), false});
-  if (state.level >= pools_level) record.layouts = layouts_of(state, record);
-  append_epoch(state, std::move(record), concerns_all);
+  append_epoch(state, next_epoch(state, index), concerns_all);
   const auto has_just_lost = [&](const auto& each) { return each.second.lost_volatile_at == index; };
   if (std::ranges::any_of(state.members, has_just_lost)) alarm_keepers(state, index);
   end_locks_of_absent(state, index);
@@ -194,6 +198,7 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   state.scrubs.erase(forget.id);
   state.storage_losses.erase(forget.id);
   state.declared_drives.erase(forget.id);
+  state.drive_lost_at.erase(forget.id);
   remove_attachments_at(state, forget.id);
   state.outcomes.forget(forget.id);
   end_locks_of_absent(state, index);
@@ -265,6 +270,7 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
     return {};
   }
   if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
+  if (state.level >= disasters_level) state.drive_lost_at[lost.id] = index;
   note_change(state, state.members.at(lost.id), index);
   note_lost_volatile(state, state.members.at(lost.id), index);
   begin_epoch(state, index);
@@ -394,16 +400,35 @@ void recall_needed_members(State& state, std::uint64_t index) {
     begin_epoch(state, index);
 }
 
-void State::found_anew(std::uint64_t index, NodeId founder, std::span<const NodeId> survivors, std::uint64_t old_group,
-                       LogEnd old_end) {
-  SD_ASSERT(index > applied, "a log that replaces another goes on behind it");
+// An epoch stands for the time in which the lost nodes may have served alone. Peering then doubts what they could write.
+static void assume_lost_epoch(State& state, std::uint64_t index, const Founding& founding) {
+  EpochRecord record = next_epoch(state, index - 1);
+  for (RingMember& member : record.members)
+    member.up = member.given_up =
+        member.id != founding.founder && std::ranges::count(founding.survivors, member.id) == 0;
+  if (std::ranges::none_of(record.members, &RingMember::up) || !has_room_for_epoch(state, EpochReason::loss)) return;
+  append_epoch(state, std::move(record), true);
+  state.declared_at = index;
+  for (auto& [name, mirror] : state.mirrors.by_name) mirror.damage.anywhere = true;
+}
+
+void State::found_anew(std::uint64_t index, const Founding& founding) {
+  SD_ASSERT(index > applied + 1, "a log that replaces another goes on behind it");
   applied = index;
-  replaced_group = old_group;
-  if (level >= disasters_level) replaced_log = old_end;
+  replaced_group = founding.old_group;
+  if (level >= disasters_level) {
+    replaced_log = founding.old_end;
+    if (lost_changes == LostChanges::acknowledged) lost_changes = LostChanges::none;
+    if (founding.others_may_have_served && formatted && !SD_BUG(old_log_is_current))
+      assume_lost_epoch(*this, index, founding);
+  }
   for (auto& [id, member] : members) {
-    if (id == founder) continue;
+    if (id == founding.founder) continue;
     member.up = member.sidelined = false;
-    member.placed = member.placed && std::ranges::count(survivors, id) > 0;
+    member.placed = member.placed && std::ranges::count(founding.survivors, id) > 0;
+    if (SD_BUG(survivors_are_dropped))
+      for (EpochRecord& record : epochs)
+        for (RingMember& then : record.members) then.given_up = then.given_up || then.id == id;
     note_change(*this, member, index);
   }
   if (!has_room_for_epoch(*this, EpochReason::loss)) epochs.erase(epochs.begin());

@@ -223,6 +223,7 @@ Result perform(State& state, std::uint64_t, const ReleaseVdi& release) {
     state.lookup.remove(child);
     child.parent = vdi->parent;
     child.inherited = std::min(child.inherited, vdi->inherited);
+    child.revised_at = std::max(child.revised_at, vdi->revised_at);
     state.lookup.add(child);
   }
   begin_deleting(state, *vdi);

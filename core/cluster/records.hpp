@@ -204,6 +204,7 @@ struct Vdi {
   std::uint64_t frozen_from = 0;  // `known_as` before it was frozen; from shards_level on
   std::uint64_t token = 0;        // see VdiProperties
   bool durable_writes = false;    // see has_durable_writes
+  std::uint64_t revised_at = 0;   // log index at which a loss, or its end, last changed what its own objects read as
   bool takes_writes() const { return frozen == 0 && !read_only; }
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
@@ -242,6 +243,7 @@ struct Vdi {
     f.at(48)(v.frozen_from);
     f.at(49)(v.token);
     f.at(60)(v.durable_writes);
+    f.at(80)(v.revised_at);
   }
 };
 

@@ -4,6 +4,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/perform.hpp"
+#include "core/cluster/scheduled_vdis.hpp"
 #include "core/cluster/target.hpp"
 #include "core/cluster/time_text.hpp"
 
@@ -15,12 +16,6 @@ using RunStage = ScheduleRun::Stage;
 
 // Spreads the flushes of schedules that are due together.
 constexpr std::size_t max_runs_per_tick = 32;
-
-std::vector<const Vdi*> scheduled_vdis(const State& state, const SchedulePolicy& policy) {
-  const auto group = state.groups.find(policy.group);
-  if (group != state.groups.end()) return members_of(state, group->second);
-  return members_of(state, Group{{}, {{policy.vdi}}});
-}
 
 const Vdi* live_snapshot(const State& state, const DiskId& id) {
   const Vdi* entry = find_target(state, id);
@@ -78,10 +73,25 @@ std::vector<bool> apply_retention(const State& state, const Schedule& schedule) 
   for (std::size_t i = 0; i < runs.size(); ++i)
     runs[i].whole = is_restorable(state, schedule.runs[i]) ||
                     (SD_BUG(backup_counts_unsaved) && schedule.runs[i].stage == RunStage::pending);
-  return decide();
+  std::vector<bool> kept = decide();
+  // A run from before a disaster may have the last copy of what was lost.
+  const auto has_lost = [&](const Vdi* vdi) {
+    const auto is_declared = [&](const Vdi* entry) { return loss_of(state, entry->vid)->ranges.has_declared(); };
+    return doubt_of(state, *vdi) != Doubt::none || std::ranges::any_of(entries_with_loss(state, *vdi), is_declared);
+  };
+  if (state.declared_at != 0 && std::ranges::any_of(scheduled_vdis(state, schedule.policy), has_lost))
+    for (std::size_t i = 0; i < runs.size(); ++i)
+      kept[i] = kept[i] || (runs[i].whole && schedule.runs[i].id < state.declared_at);
+  return kept;
 }
 
 }  // namespace
+
+std::vector<const Vdi*> scheduled_vdis(const State& state, const SchedulePolicy& policy) {
+  const auto group = state.groups.find(policy.group);
+  if (group != state.groups.end()) return members_of(state, group->second);
+  return members_of(state, Group{{}, {{policy.vdi}}});
+}
 
 bool is_active(const Schedule& schedule) { return !schedule.policy.paused && !is_in_trash(schedule.policy.vdi); }
 

@@ -20,6 +20,7 @@
 
 #include "core/cluster/commands.hpp"
 #include "core/cluster/disk_lookup.hpp"
+#include "core/cluster/loss_record.hpp"
 #include "core/cluster/outcomes.hpp"
 
 namespace sd::cluster {
@@ -86,6 +87,10 @@ class State {
   std::map<NodeId, MissingDrives> declared_drives;
   std::uint64_t declared_at = 0;  // log index of the last DeclareLoss
   LogEnd replaced_log;            // of `replaced_group`
+  std::map<Vid, LossRecord> losses;
+  std::uint64_t revised_at = 0;  // no Vdi::revised_at is later
+  LostChanges lost_changes = LostChanges::none;
+  std::map<NodeId, std::uint64_t> drive_lost_at;  // log index of each member's last LoseDisk
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
@@ -93,9 +98,8 @@ class State {
   // Applies the command at log index `index`, which must be above `applied`.
   Result apply(std::uint64_t index, const Command& command);
   // The log goes on as another, founded by this member alone, whose first entry has this index. All other members are
-  // down, and only the `survivors` keep their share of the data.
-  void found_anew(std::uint64_t index, NodeId founder, std::span<const NodeId> survivors, std::uint64_t old_group,
-                  LogEnd old_end);
+  // down, and only the survivors keep their share of the data.
+  void found_anew(std::uint64_t index, const Founding& founding);
   // An entry that is no command (an empty or configuration entry).
   void skip(std::uint64_t index) { applied = index; }
 
@@ -205,6 +209,10 @@ class State {
     f.at(71)(s.last_alarm, s.outwaited_at);
     f.at(80).map(s.declared_drives, limits::max_members);
     f.at(81)(s.declared_at, s.replaced_log.term, s.replaced_log.index);
+    f.at(84).map(s.losses, limits::max_vdis);
+    f.at(85)(s.revised_at);
+    f.at(86).choice(s.lost_changes, LostChanges::acknowledged);
+    f.at(87).map(s.drive_lost_at, limits::max_members);
     if (f.level >= next_level) f.at(1000)(s.level_since);
   }
 };

@@ -80,7 +80,8 @@ void for_each_request(BufferPool& pool, auto&& f) {
     T::fields(request, [&](auto&... field) { (fill(field), ...); });
     if constexpr (carries_data<T>) request.data = {pool.copy_of("some "), pool.copy_of("data")};
     // Requests that no release has had exist only in tagged form.
-    if constexpr (!among<T, Unsupported, SetScrubPeriod, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss>)
+    if constexpr (!among<T, Unsupported, SetScrubPeriod, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss,
+                         VdiLoss, AcknowledgeLoss, LossPreview, MirrorConfirm>)
       f(SdRequest(std::move(request)));
   });
 }

@@ -60,7 +60,8 @@ struct Context {
   cluster::State state = {};
   AddressBook book = {};
   Stage stage = Stage::opening;
-  raft::Index written_off_at = 0;  // peer::LogWrittenOff::committed
+  raft::Index written_off_at = 0;             // peer::LogWrittenOff::committed
+  std::vector<Endpoint> former_members = {};  // client ports, by the log copy of a node that has lost its log
   Effects fx = {};
 
   NodeId self() const { return identity.id(); }

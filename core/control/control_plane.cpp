@@ -49,9 +49,10 @@ void ControlPlane::run(Time now, Random& random) {
   raft::Raft& raft = *context_.raft;
   context_.book.read_log(raft);
   if (context_.awaits_write_off())
-    return context_.log(LogLine::Level::warning,
-                        "the data directory is rebuilt from the drives' labels; this node joins if the seeds' "
-                        "cluster knows it, is at level 5 or above, and has a majority without it");
+    return context_.log(
+        LogLine::Level::warning,
+        "the data directory is rebuilt from the drives' labels; this node joins if the seeds' "
+        "cluster knows it, is at level 5 or above, and has a majority without it. Otherwise see docs/disasters.md");
   if (!raft.empty() || !(context_.options.local_only || context_.options.seeds.empty())) return;
   std::uint64_t group = 0;
   while (group == 0) group = random.next();
@@ -106,6 +107,7 @@ bool ControlPlane::settle(Time now) {
       const bool was_member = context_.is_member(),
                  lapsed = state->epoch() != context_.state.epoch() && !may_serve(now);
       context_.state = std::move(*state);
+      significant_at_ = context_.state.applied;
       context_.fx.replaced = true;
       if (was_member && (lapsed || !context_.is_member())) context_.fx.removed = true;
     }
@@ -153,6 +155,7 @@ void ControlPlane::apply(raft::Entry& entry, Time now) {
   }
   const bool was_member = context_.is_member();
   context_.state.apply(entry.index, *command);
+  if (!is_dispensable(context_.state, *command)) significant_at_ = entry.index;
   if (context_.options.publishes) context_.fx.applied.emplace_back(entry.index, *command);
   if (was_member && !context_.is_member()) context_.fx.removed = true;
   // Only a node that is part of the cluster now is meant; one that reads an old log is not.
@@ -314,6 +317,7 @@ void ControlPlane::on_log_written_off(Time now, const peer::LogWrittenOff& reply
   if (!running() || !context_.awaits_write_off() || reply.incarnation != context_.identity.incarnation()) return;
   if (reply.group == 0 || reply.term == 0 || (group() != 0 && group() != reply.group)) return;
   context_.written_off_at = reply.committed;
+  inherited_.reset();
   context_.raft->resume(now, reply.group, reply.term, context_.fx.raft);
 }
 

@@ -17,6 +17,7 @@
 #include "core/control/labeller.hpp"
 #include "core/control/leader.hpp"
 #include "core/control/lease.hpp"
+#include "core/control/log_copy.hpp"
 #include "core/control/proposals.hpp"
 #include "core/control/ticker.hpp"
 
@@ -83,13 +84,23 @@ class ControlPlane {
   std::vector<Proposals::Outcome>& outcomes() { return proposals_.done(); }
   // For an operator who has lost the majority of the voters for good. The `survivors` keep their share of the data
   // until they rejoin. Empty, or why not.
-  std::string force_new_configuration(Time now, Random& random, std::vector<NodeId> survivors);
+  std::string force_new_configuration(Time now, Random& random, std::vector<NodeId> survivors, bool were_cut_off);
+  // For a node that has lost its log: such an order continues from this copy.
+  void inherit(const LogCopy& copy);
   // All disks that this node owns are redundant, as of the state of now.
   void report_clean() { clean_ = context_.state.applied; }
 
   // --- What is so
 
   const cluster::State& state() const { return context_.state; }
+  // While the node has lost its log and no leader has written that off: what its drives have. Otherwise null.
+  struct Inherited {
+    CopyHeader header;
+    cluster::State state;
+  };
+  const Inherited* inherited() const { return context_.awaits_write_off() ? inherited_.get() : nullptr; }
+  bool awaits_write_off() const { return context_.awaits_write_off(); }
+  std::uint64_t significant_at() const { return significant_at_; }  // no stored object depends on a later entry
   const raft::Raft& raft() const { return *context_.raft; }
   Ticker& ticker() { return ticker_; }
   AddressBook& book() { return context_.book; }
@@ -142,10 +153,16 @@ class ControlPlane {
   Time exit_at_ = never;
   std::uint64_t found_group_ = 0;  // an operator's order: to be founded as soon as the log is applied
   std::vector<NodeId> survivors_;  // of that order
+  bool were_cut_off_ = false;      // likewise
+  std::unique_ptr<Inherited> inherited_;
+  std::uint64_t significant_at_ = 0;
   struct {
     std::uint64_t told = 0;  // of raft.refusals().count
     Time next = 0;
   } refusals_;
 };
+
+// No stored object depends on it.
+bool is_dispensable(const cluster::State& state, const cluster::Command& command);
 
 }  // namespace sd::control

@@ -11,39 +11,57 @@ namespace sd::control {
 
 namespace forced_recovery {
 
-// The index jumps ahead, so that no version of the old log, however late it turns up, is above one of the new.
-constexpr std::uint64_t index_jump = 1U << 20;
+constexpr std::uint64_t index_jump = cluster::LogEnd::index_jump;
 
-// No stored object depends on such an entry.
-bool is_dispensable(const raft::Entry& entry) {
-  using namespace cluster;
+bool is_dispensable(const cluster::State& state, const raft::Entry& entry) {
   if (entry.kind != raft::Entry::Kind::command) return true;
   const auto command = compat::decode_command(entry.data);
-  return command && command->body.is<Tick, MarkJournals, MarkScrub, KeepWrites, RecallKeeper, ReleaseKeeper>();
+  return command && control::is_dispensable(state, *command);
 }
 
 // Whether this log may describe objects or writes that a log with that end does not know.
-bool is_ahead_of(const raft::Raft& raft, cluster::LogEnd end) {
+bool is_ahead_of(const cluster::State& state, const raft::Raft& raft, cluster::LogEnd end) {
   const cluster::LogEnd own{raft.term_at(raft.last_index()), raft.last_index()};
   if (own.index >= end.index + index_jump / 2) return true;
   if (own <= end) return false;
   if (own.term != end.term || raft.snapshot_index() > end.index) return true;
   for (raft::Index index = end.index + 1; index <= own.index; ++index)
-    if (!is_dispensable(raft.entry(index))) return true;
+    if (!is_dispensable(state, raft.entry(index))) return true;
   return false;
 }
 
 }  // namespace forced_recovery
 
-std::string ControlPlane::force_new_configuration(Time now, Random& random, std::vector<NodeId> survivors) {
-  if (context_.stage != Stage::running || context_.raft->empty() || context_.identity.has_lost_log())
+// A Tick can take the snapshots of a schedule or a mirror.
+bool is_dispensable(const cluster::State& state, const cluster::Command& command) {
+  using namespace cluster;
+  if (command.body.is<Tick>()) return state.schedules.empty() && state.mirrors.empty();
+  return command.body.is<MarkJournals, MarkScrub, KeepWrites, RecallKeeper, ReleaseKeeper>();
+}
+
+void ControlPlane::inherit(const LogCopy& copy) {
+  std::optional<cluster::State> state = copy.replay(context_.options.levels);
+  if (!state)
+    return context_.log(LogLine::Level::error, "the copy of the cluster state on the drives needs a newer release");
+  for (const auto& [id, member] : state->members)
+    if (id != context_.self()) context_.former_members.push_back(member.address);
+  inherited_ = std::make_unique<Inherited>(copy.header, std::move(*state));
+}
+
+std::string ControlPlane::force_new_configuration(Time now, Random& random, std::vector<NodeId> survivors,
+                                                  bool were_cut_off) {
+  raft::Raft& raft = *context_.raft;
+  if (context_.stage == Stage::running && context_.awaits_write_off() && !inherited_)
+    return "this node's drives hold no copy of the cluster state";
+  if (context_.stage != Stage::running || (!inherited() && (raft.empty() || context_.identity.has_lost_log())))
     return "this node is not part of a cluster";
-  if (context_.raft->leader() != 0) return "the cluster has a leader, so its majority is not lost";
-  if (now < leader_.followed_since() + context_.options.lease || lease_.holds(now))
+  if (raft.leader() != 0) return "the cluster has a leader, so its majority is not lost";
+  if (!inherited() && (now < leader_.followed_since() + context_.options.lease || lease_.holds(now)))
     return "the leader was reachable a moment ago; wait a few seconds and retry";
-  context_.raft->commit_all(now, context_.fx.raft);
-  while (found_group_ == 0 || found_group_ == context_.raft->group()) found_group_ = random.next();
+  if (!raft.empty()) raft.commit_all(now, context_.fx.raft);
+  while (found_group_ == 0 || found_group_ == raft.group()) found_group_ = random.next();
   survivors_ = std::move(survivors);
+  were_cut_off_ = were_cut_off;
   return {};
 }
 
@@ -54,13 +72,32 @@ void ControlPlane::found_anew(Time now) {
   context_.log(
       LogLine::Level::warning,
       "an operator has declared the majority of the voters lost: this node continues alone with a new cluster log");
-  const std::uint64_t index = context_.state.applied + forced_recovery::index_jump;
-  context_.state.found_anew(index, context_.self(), std::exchange(survivors_, {}), raft.group(),
-                            {raft.term_at(raft.last_index()), raft.last_index()});
+  cluster::Founding founding{context_.self(),
+                             std::exchange(survivors_, {}),
+                             raft.group(),
+                             {raft.term_at(raft.last_index()), raft.last_index()}};
+  std::vector<NodeId> voters(raft.config().voters.begin(), raft.config().voters.end());
+  const bool inherits = inherited() != nullptr;
+  if (inherits) {
+    founding.old_group = inherited_->header.group;
+    founding.old_end = {inherited_->header.term, inherited_->header.index};
+    voters = inherited_->header.voters;
+    context_.state = std::move(std::exchange(inherited_, nullptr)->state);
+    raft.resume(now, raft.group() != 0 ? raft.group() : founding.old_group, founding.old_end.term, context_.fx.raft);
+    raft.abstain(false);
+  }
+  // A node that is still a member in its own log has followed the leader until that went silent.
+  const auto lost = std::ranges::count_if(voters, [&](NodeId voter) {
+    return voter != founding.founder && std::ranges::count(founding.survivors, voter) == 0;
+  });
+  founding.others_may_have_served = 2 * lost > std::ssize(voters) && (were_cut_off_ || !context_.is_member());
+  significant_at_ = std::max(context_.state.applied, raft.last_index()) + forced_recovery::index_jump;
+  if (inherits) context_.written_off_at = significant_at_;
+  context_.state.found_anew(significant_at_, founding);
   context_.fx.replaced = true;
   std::string bytes;
   context_.state.encode(bytes);
-  raft.found_anew(now, group, index, std::move(bytes), context_.fx.raft);
+  raft.found_anew(now, group, significant_at_, std::move(bytes), context_.fx.raft);
   lease_.give_up();
 }
 
@@ -82,10 +119,12 @@ void ControlPlane::on_log_replaced(Time now, const peer::Hello& from, const peer
         rejoin_advice();
     return;
   }
-  if (forced_recovery::is_ahead_of(raft, {replaced.term, replaced.index}) && !SD_BUG(newer_log_rejoins)) {
+  if (forced_recovery::is_ahead_of(context_.state, raft, {replaced.term, replaced.index}) &&
+      !SD_BUG(newer_log_rejoins)) {
     context_.fx.fatal =
         "`dog cluster recover force` has replaced the cluster configuration, and this node's log is newer than the one "
-        "that was kept. It may hold VDIs or writes that the cluster lacks" +
+        "that was kept. It may hold writes that the cluster lacks: salvage its data directory and drives at "
+        "another node with `dog node md salvage` (docs/disasters.md)" +
         rejoin_advice();
     return;
   }
@@ -98,7 +137,9 @@ void ControlPlane::on_log_replaced(Time now, const peer::Hello& from, const peer
 }
 
 std::vector<Endpoint> ControlPlane::known_nodes() const {
-  std::vector<Endpoint> addresses;
+  std::vector<Endpoint> addresses = context_.former_members;
+  if (context_.awaits_write_off())
+    addresses.insert(addresses.end(), context_.options.seeds.begin(), context_.options.seeds.end());
   for (const auto& [id, member] : context_.state.members) addresses.push_back(member.address);
   for (const auto& [id, address] : context_.book.heard()) addresses.push_back(address);
   std::ranges::sort(addresses);

@@ -224,6 +224,7 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
   if (!best && heritage_) {
     if (!heritage_->refusal.empty()) return fail(heritage_->refusal);
     best = inherit(*heritage_);
+    rebuilt_from_ = heritage_->last;
     if (!SD_BUG(trust_inherited_drives)) starts_since_loss_ = 1;
   }
   id_ = best ? best->id : only_;
@@ -349,6 +350,11 @@ std::vector<Incarnation> Identity::shown(Incarnation asked_for) const {
 bool Identity::has_been(Incarnation incarnation) const {
   if (std::ranges::find(earlier_, incarnation) != earlier_.end()) return true;
   return earlier_.size() == max_kept_incarnations && starts_of(incarnation) < starts_of(earlier_.back());
+}
+
+NodeId node_of_identity(std::span<const std::byte> file) {
+  const std::optional<Stored> stored = newest(file);
+  return stored ? stored->id : 0;
 }
 
 }  // namespace sd::control

@@ -90,6 +90,8 @@ class Identity {
   // Whether this node has had a durable cluster log, in this incarnation or before.
   bool had_log() const { return log_ == LogState::stored; }
   bool has_lost_log() const { return log_ == LogState::lost; }
+  // This start has rebuilt the identity from the drives, which that incarnation used last; 0: it has not.
+  Incarnation rebuilt_from() const { return rebuilt_from_; }
   // It has one now. Writes that down, once; nothing waits for it.
   void note_log(BufferPool& pool, std::vector<DiskOp>& disk);
   const std::vector<DiskRecord>& disks() const { return disks_; }
@@ -136,6 +138,7 @@ class Identity {
   Incarnation incarnation_ = 0;
   std::vector<Incarnation> earlier_;  // of this disk, newest first, as many as the file keeps
   Incarnation asked_for_ = 0;
+  Incarnation rebuilt_from_ = 0;
   Level level_ = first_level;
   LogState log_ = LogState::none;
   bool has_only_copies_ = false;
@@ -149,5 +152,8 @@ class Identity {
   std::uint8_t failed_reads_ = 0;
   bool noting_ = false;
 };
+
+// Whose identity file this is; 0 if it is none.
+NodeId node_of_identity(std::span<const std::byte> file);
 
 }  // namespace sd::control

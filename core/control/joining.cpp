@@ -70,8 +70,9 @@ void Joining::ask_around(const peer::JoinRequest& request) {
   for (const NodeId voter : config.voters)
     if (voter != self) context_.send(voter, request);
   std::vector<Endpoint> others;
-  for (const Endpoint& seed : context_.options.seeds)
-    if (seed != context_.options.address) others.push_back({seed.address, static_cast<std::uint16_t>(seed.port + 1)});
+  for (const auto* known : {&context_.options.seeds, &std::as_const(context_.former_members)})
+    for (const Endpoint& seed : *known)
+      if (seed != context_.options.address) others.push_back({seed.address, static_cast<std::uint16_t>(seed.port + 1)});
   // Somebody may be where this node was, with its identity: then one of the two disks is a copy.
   const auto earlier = context_.book.address_of(context_.state, self);
   if (earlier && *earlier != Endpoint{context_.options.address.address,

@@ -40,6 +40,18 @@ Disks::~Disks() = default;
 
 // --- Which there are
 
+StoreOptions Disks::options_for(std::uint8_t number, Past past, const std::string& path, ExtentDrive extents) const {
+  StoreOptions options = options_;
+  options.disk = number;
+  options.must_exist = past == Past::used;
+  if (extents.extent_bytes > 0) {
+    options.journal_bytes = extents.journal_bytes;
+    options.extent_bytes = extents.extent_bytes;
+  }
+  if (!path.empty()) options.notice_prefix = "drive " + path + ": ";
+  return options;
+}
+
 void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, Past past, const std::string& path,
                 ExtentDrive extents) {
   SD_ASSERT(id != 0 && (!disks_.all.empty() || number == 0) && !disks_.find(number),
@@ -49,14 +61,7 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
   disk.number = number;
   disk.id = id;
   disk.fresh = past == Past::fresh;
-  StoreOptions options = options_;
-  options.disk = number;
-  options.must_exist = past == Past::used;
-  if (extents.extent_bytes > 0) {
-    options.journal_bytes = extents.journal_bytes;
-    options.extent_bytes = extents.extent_bytes;
-  }
-  if (!path.empty()) options.notice_prefix = "drive " + path + ": ";
+  const StoreOptions options = options_for(number, past, path, extents);
   if (const ShardIndex shard = shard_for(); shard == 0) {
     auto store = std::make_unique<Store>(options, pool_, random_.next());
     disk.local = store.get();
@@ -70,6 +75,18 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
   // Until there is another place it is the place of everything.
   if (disks_.all.size() == 1) lay_out();
   disk.store->open(now, out);
+}
+
+void Disks::open_visitor(Time now, std::uint8_t number, const std::string& path, ExtentDrive extents,
+                         StoreEffects& out) {
+  visitor_ = std::make_unique<Store>(options_for(number, Past::used, path, extents), pool_, random_.next());
+  visitor_number_ = number;
+  visitor_->open(now, out);
+}
+
+void Disks::close_visitor(Time now, StoreEffects& out) {
+  if (visitor_) visitor_->give_up(now, std::string(Store::not_needed), out);
+  visitor_.reset();
 }
 
 bool Disks::awaits_admission(std::uint8_t number) {
@@ -121,6 +138,7 @@ void Disks::empty(std::uint8_t number, bool on) {
 }
 
 void Disks::take_out(Time now, std::uint8_t number, std::string why, StoreEffects& out) {
+  if (visitor_ && number == visitor_number_) return visitor_->give_up(now, std::move(why), out);
   Disk* disk = disks_.find(number);
   if (!disk || !disk->owned || number == 0) return;
   disk->spent = is_empty(number);
@@ -176,6 +194,7 @@ std::vector<Oid> Disks::objects_from(Oid from, std::size_t most) const {
 // --- The stores together
 
 void Disks::on_disk(Time now, DiskDone&& done, StoreEffects& out) {
+  if (visitor_ && done.disk == visitor_number_) return visitor_->on_disk(now, std::move(done), out);
   Disk* disk = disks_.find(done.disk);
   if (!disk) return;  // it was given up
   disk->local->on_disk(now, std::move(done), out);
@@ -191,18 +210,20 @@ void Disks::on_report(LoopReport&& report, StoreEffects& out) {
 }
 
 void Disks::tick(Time now, StoreEffects& out) {
+  if (visitor_) visitor_->tick(now, out);
   for (Disk& disk : disks_.all)
     if (disk.local) disk.local->tick(now, out);
 }
 
 Time Disks::next_deadline() const {
-  Time next = never;
+  Time next = visitor_ ? visitor_->next_deadline() : never;
   for (const Disk& disk : disks_.all)
     if (disk.local) next = std::min(next, disk.local->next_deadline());
   return next;
 }
 
 void Disks::flush_batch(Time now, StoreEffects& out) {
+  if (visitor_) visitor_->flush_batch(now, out);
   for (Disk& disk : disks_.all)
     if (disk.local) disk.local->flush_batch(now, out);
 }

@@ -26,6 +26,9 @@ namespace sd {
 
 class Disks final : public StoreCalls {
  public:
+  // Calls that the node makes at a single store, beside the replica, have tickets from this one on.
+  static constexpr std::uint64_t local_tickets = UINT64_MAX - 1023;
+
   // A disk as operators see it.
   struct Info {
     std::uint8_t number = 0;
@@ -103,6 +106,21 @@ class Disks final : public StoreCalls {
   void grow(std::uint8_t number, std::uint64_t extent_bytes, bool may_move_log);  // see DiskStore
   std::uint64_t space_left() const;                                               // on the disk with most room
 
+  // --- Single stores
+
+  void each_data_drive(auto&& visit) {  // visit(number, store, emptying)
+    for (Disk& disk : disks_.all)
+      if (disk.number != 0 && disk.used) visit(disk.number, *disk.store, disk.emptying);
+  }
+  bool is_directory_unused() const {
+    return disks_.all.front().emptying && disks_.all.front().store->objects_from({}, 1).empty();
+  }
+  bool has_data_drives() const { return disks_.all.size() > 1; }
+  // The store of a drive that is being salvaged. Nothing else here counts its objects.
+  void open_visitor(Time now, std::uint8_t number, const std::string& path, ExtentDrive extents, StoreEffects& out);
+  Store* visitor() const { return visitor_.get(); }
+  void close_visitor(Time now, StoreEffects& out);
+
   // --- Moving objects from disk to disk
 
   disks::Mover& mover() { return mover_; }
@@ -149,6 +167,7 @@ class Disks final : public StoreCalls {
     Status status = Status::ok;
   };
 
+  StoreOptions options_for(std::uint8_t number, Past past, const std::string& path, ExtentDrive extents) const;
   ShardIndex shard_for() const;
   void notice_changes();
   void take_into_use(Disk& disk);
@@ -162,6 +181,8 @@ class Disks final : public StoreCalls {
   std::shared_ptr<const disks::DriveMap> map_;
   std::vector<LoopOrder> orders_;
   disks::DiskRing disks_;
+  std::unique_ptr<Store> visitor_;
+  std::uint8_t visitor_number_ = 0;
   std::optional<std::uint64_t> missing_since_;
   Incarnation missing_alone_ = 0, lost_writes_ = 0;
   bool unnoted_ = false, paused_ = false, declared_lost_ = false;

@@ -1,7 +1,6 @@
 #include "core/drives/move.hpp"
 
 #include <algorithm>
-#include <bit>
 #include <utility>
 
 #include "core/base/payload.hpp"
@@ -41,8 +40,16 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
     complete_ = false;
     return true;
   }
-  const bool is_damaged = step_ == Step::read && done.status == Status::damaged;
-  if (is_damaged ? !may_carry(done) : done.status != Status::ok) return fail(now, out);
+  if (step_ == Step::copy) return copy_->on_store(now, std::move(done), out) && on_copied(now, out);
+  if (step_ == Step::set_aside) {
+    if (!set_aside_->on_store(now, std::move(done), out)) return false;
+    complete_ = complete_ && !from_->holds(oid_);  // the next attempt sees to what is left
+    return true;
+  }
+  if (done.status != Status::ok) {
+    complete_ = false;
+    return true;
+  }
   switch (step_) {
     case Step::survey:
       if (!can_move(done)) {
@@ -73,33 +80,11 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
       return false;
     case Step::clear:
       if (!then_copy_) return next_strip(now, out);
-      mark(now, out);
-      return false;
-    case Step::mark:
-      step_ = Step::announce;
-      to_->flush(now, ticket_, out);
-      return false;
-    case Step::announce:
-      step_ = Step::list;
-      from_->chunks_since(now, ticket_, key(), {}, out);
-      return false;
-    case Step::list:
-      chunks_ = done.chunks;
-      copy_on(now, out);
-      return false;
-    case Step::read: put(now, std::move(done), out); return false;
-    case Step::put: copy_on(now, out); return false;
-    case Step::end:
-      step_ = Step::flush;
-      if (SD_BUG(move_unflushed)) return on_store(now, {}, out);
-      to_->flush(now, ticket_, out);
-      return false;
-    case Step::flush:
-      step_ = Step::remove;
-      from_->remove(now, ticket_, key(), out);
+      copy(now, out);
       return false;
     case Step::remove: return next_strip(now, out);
-    case Step::undo: complete_ = false; return true;
+    case Step::copy:
+    case Step::set_aside:
     case Step::aborted: break;
   }
   return true;
@@ -108,8 +93,10 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
 bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
   if (!is_here(here)) return next_strip(now, out);
   const bool stays = !can_move(here);
+  if (LossNote note = LossNote::decode(there_.note); is_wanted(note, holder_, here))
+    return set_aside(now, std::move(note), out);
   if (outranks(there_, here)) return on_outranked(now, out);
-  if (outranks(here, there_)) {
+  if (outranks(here, there_) || is_wanted(LossNote::decode(here.note), holder_, there_)) {
     complete_ = false;  // the next attempt goes the other way
     return next_strip(now, out);
   }
@@ -127,7 +114,7 @@ bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
     return false;
   }
   if (stays) return next_strip(now, out);
-  mark(now, out);
+  copy(now, out);
   return false;
 }
 
@@ -144,51 +131,31 @@ bool Move::on_outranked(Time now, StoreEffects& out) {
   return false;
 }
 
-// Blocks without a checksum were lost before, and no repair finds them.
-bool Move::may_carry(const StoreDone& chunk) {
-  if (std::ranges::all_of(chunk.damaged_crcs, [](std::uint32_t crc) { return crc == LostBlocks::unknown_crc; }))
-    return chunk.damaged_blocks != 0;
-  met_damage_ = !SD_BUG(move_ignores_damage);
-  return on_damage_ == OnDamage::carry_checksums;
+void Move::copy(Time now, StoreEffects& out) {
+  step_ = Step::copy;
+  copy_.emplace(ObjectCopy::Place{from_, key()}, ObjectCopy::Place{to_, key()}, std::move(here_), ticket_, pool_,
+                on_damage_);
+  copy_->start(now, out);
 }
 
-void Move::mark(Time now, StoreEffects& out) {
-  step_ = Step::mark;
-  to_->begin_sync(now, ticket_, key(), out);
-}
-
-void Move::copy_on(Time now, StoreEffects& out) {
-  if (chunks_ == 0) {
-    step_ = Step::end;
-    to_->end_sync(now, ticket_, key(), here_.info.version, here_.info.base, out, std::move(here_.recent));
-    return;
+bool Move::on_copied(Time now, StoreEffects& out) {
+  bytes_ += copy_->bytes();
+  met_damage_ = met_damage_ || copy_->met_damage();
+  if (copy_->status() != Status::ok) {
+    complete_ = false;
+    return true;
   }
-  chunk_ = static_cast<std::uint32_t>(std::countr_zero(chunks_));
-  chunks_ &= chunks_ - 1;
-  step_ = Step::read;
-  from_->read_chunk(now, ticket_, key(), chunk_, out);
-}
-
-void Move::put(Time now, StoreDone&& chunk, StoreEffects& out) {
-  Payload payload(std::make_move_iterator(chunk.data.begin()), std::make_move_iterator(chunk.data.end()));
-  Slice data = joined(payload, pool_);
-  bytes_ += data.size();
-  step_ = Step::put;
-  LostBlocks lost{chunk.damaged_blocks};
-  for (std::uint32_t i = 0, at = 0; i < limits::blocks_per_chunk; ++i)
-    if ((lost.mask >> i & 1) != 0) lost.crc[i] = chunk.damaged_crcs[at++];
-  to_->put_chunk(now, ticket_, key(), chunk_, chunk.chunk_version,
-                 static_cast<std::uint16_t>(chunk.chunks & ~lost.mask), std::move(data), out, lost);
-}
-
-// What was begun there goes again. Without it the object would be on two disks.
-bool Move::fail(Time now, StoreEffects& out) {
-  complete_ = false;
-  if (step_ < Step::mark || step_ > Step::flush) return true;
-  to_->give_up_sync(key());
-  step_ = Step::undo;
-  to_->remove(now, ticket_, key(), out);
+  step_ = Step::remove;
+  from_->remove(now, ticket_, key(), out);
   return false;
+}
+
+bool Move::set_aside(Time now, LossNote note, StoreEffects& out) {
+  step_ = Step::set_aside;
+  StoreCalls& keeper = to_->holds(oid_.remains()) ? *to_ : *from_;
+  set_aside_ = std::make_unique<SetAside>(SetAside::Order{oid_, std::move(note), holder_, {}, true}, *from_, keeper,
+                                          ticket_, pool_);
+  return set_aside_->start(now, out);
 }
 
 }  // namespace sd::disks

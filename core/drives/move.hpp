@@ -3,6 +3,7 @@
 // Its contents are copied to the other store, made durable there, and then removed from the first. So after a crash an
 // object may be on both: the same machine brings that to its end. Of two that are whole the newer one counts, and one
 // that is no copy yet counts for nothing. An exclusion marker makes an older copy incomplete, which keeps its blocks.
+// An older copy that the note of the newer one wants is set aside (set_aside.hpp).
 //
 // An object of which one strip has to stay is not torn apart.
 //
@@ -13,23 +14,29 @@
 // One call of a store is under way at a time; its ticket is always the same.
 #pragma once
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <vector>
 
+#include "core/drives/object_copy.hpp"
+#include "core/drives/set_aside.hpp"
 #include "core/store/store.hpp"
 
 namespace sd::disks {
 
 class Move {
  public:
-  enum class OnDamage : std::uint8_t { stay, carry_checksums };  // the latter leaves the blocks lost until a repair
+  using OnDamage = ObjectCopy::OnDamage;
   // Both stores outlive this, unless `abort` is called.
-  Move(Oid oid, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool, OnDamage on_damage)
+  Move(Oid oid, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool, OnDamage on_damage,
+       NodeTag holder = no_node)
       : oid_(oid),
         from_(&from),
         to_(&to),
         ticket_(ticket),
         pool_(pool),
         on_damage_(on_damage),
+        holder_(holder),
         strips_(from.strips(oid)) {}
 
   Oid oid() const { return oid_; }
@@ -55,26 +62,18 @@ class Move {
     outrank,          // the copy here becomes incomplete ...
     outrank_durably,  // ... before the marker there goes
     clear,            // what it has there is older, or no copy
-    mark,             // it is being copied there ...
-    announce,         // ... which is durable, so that what follows is written once (Store::begin_sync)
-    list,
-    read,
-    put,
-    end,
-    flush,
+    copy,
+    set_aside,
     remove,  // here
-    undo,    // there, after a failure
     aborted,
   };
 
   bool next_strip(Time now, StoreEffects& out);
   bool on_looked(Time now, const StoreDone& here, StoreEffects& out);
   bool on_outranked(Time now, StoreEffects& out);
-  bool may_carry(const StoreDone& chunk);
-  void mark(Time now, StoreEffects& out);
-  void copy_on(Time now, StoreEffects& out);
-  void put(Time now, StoreDone&& chunk, StoreEffects& out);
-  bool fail(Time now, StoreEffects& out);
+  void copy(Time now, StoreEffects& out);
+  bool on_copied(Time now, StoreEffects& out);
+  bool set_aside(Time now, LossNote note, StoreEffects& out);
   ObjectKey key() const { return {oid_, strips_.back()}; }
 
   Oid oid_;
@@ -83,13 +82,14 @@ class Move {
   std::uint64_t ticket_;
   BufferPool& pool_;
   OnDamage on_damage_;
+  NodeTag holder_;
   std::vector<std::uint8_t> strips_;  // left to move; the last is under way
   std::size_t surveyed_ = 0;
   Step step_ = Step::look_there;
   StoreDone there_, here_;
   bool then_copy_ = false;  // after `clear`
-  std::uint64_t chunks_ = 0;
-  std::uint32_t chunk_ = 0;
+  std::optional<ObjectCopy> copy_;
+  std::unique_ptr<SetAside> set_aside_;
   std::uint64_t bytes_ = 0;
   bool complete_ = true;
   bool met_damage_ = false;

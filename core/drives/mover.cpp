@@ -65,7 +65,7 @@ std::optional<Oid> Mover::next_to_move(const std::function<bool(Oid)>& may_move)
   return {};
 }
 
-void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out) {
+void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, NodeTag holder) {
   const std::vector<const Disk*> places = disks_.holders(oid);
   SD_ASSERT(!places.empty() && !move_, "what is moved is there, and nothing else is moved");
   const bool back = places.size() > 1 && doubles_[oid];
@@ -75,7 +75,7 @@ void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out) {
   const auto repairs = repairs_.find(oid);
   const bool carries = repairs != repairs_.end() && repairs->second >= repairs_in_place;
   move_.emplace(oid, *from->store, *to->store, ticket, pool_,
-                carries ? Move::OnDamage::carry_checksums : Move::OnDamage::stay);
+                carries ? Move::OnDamage::carry_checksums : Move::OnDamage::stay, holder);
   move_->start(now, out);
 }
 

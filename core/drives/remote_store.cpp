@@ -110,7 +110,8 @@ void RemoteStore::on_contents(const LoopReport::Contents& keys) {
 
 std::vector<Oid> RemoteStore::objects_from(Oid from, std::size_t most) const {
   std::vector<Oid> objects;
-  for (auto at = known_.lower_bound({from, 0}); at != known_.end() && objects.size() < most; ++at)
+  for (auto at = known_.lower_bound({from, 0});
+       at != known_.end() && objects.size() < most && at->first.oid.is_local() == from.is_local(); ++at)
     if (objects.empty() || objects.back() != at->first.oid) objects.push_back(at->first.oid);
   return objects;
 }

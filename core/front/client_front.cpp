@@ -60,6 +60,7 @@ IoRequest ClientFront::io_of(client::IoRequest&& request) {
     case client::IoRequest::Kind::layers: io.kind = IoRequest::Kind::layers; break;
     case client::IoRequest::Kind::pages: io.kind = IoRequest::Kind::pages; break;
     case client::IoRequest::Kind::refill: io.kind = IoRequest::Kind::refill; break;
+    case client::IoRequest::Kind::losses: io.kind = IoRequest::Kind::losses; break;
   }
   io.vid = request.vid;
   io.offset = request.offset;

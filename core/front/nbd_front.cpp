@@ -694,8 +694,12 @@ void NbdFront::on_sources(Connection& connection, const Ticket& ticket, const Io
   before.resize(now.size());
   const auto data = extents(ticket, [&](std::uint64_t i) { return now[i] != 0 ? 0 : nothing_there; });
   const std::uint64_t compared_size = snapshot ? std::min(snapshot->size, disk->size) : 0;
+  // The client's copy of a snapshot that a loss has changed may differ anywhere.
+  const bool is_revised = snapshot && cluster::is_revised(state, *snapshot);
   const auto changes = extents(ticket, [&](std::uint64_t i) {
-    return cluster::same_view({now[i], disk->size}, {before[i], compared_size}, first + i) ? 0 : nbd::state_changed;
+    return !is_revised && cluster::same_view({now[i], disk->size}, {before[i], compared_size}, first + i)
+               ? 0
+               : nbd::state_changed;
   });
   const auto depth_of = depths_of(state, *disk, now);
   const auto depths = extents(ticket, [&](std::uint64_t i) { return depth_of.at(now[i]); });

@@ -25,7 +25,7 @@ constexpr unsigned number_bits = 40;  // above them a request's number has the s
 bool counts_objects(IoRequest::Kind kind) {
   return kind == IoRequest::Kind::map || kind == IoRequest::Kind::check || kind == IoRequest::Kind::owners ||
          kind == IoRequest::Kind::blocks || kind == IoRequest::Kind::layers || kind == IoRequest::Kind::adopt ||
-         kind == IoRequest::Kind::pages;
+         kind == IoRequest::Kind::pages || kind == IoRequest::Kind::losses;
 }
 
 bool is_refused_write(const cluster::Vdi& vdi, const IoRequest& request) {

@@ -12,6 +12,7 @@
 #include "core/cluster/redundancy.hpp"
 #include "core/health/degraded_report.hpp"
 #include "core/health/drive_findings.hpp"
+#include "core/health/loss_findings.hpp"
 #include "core/health/mirror_findings.hpp"
 #include "core/health/pool_findings.hpp"
 #include "core/health/schedule_status.hpp"
@@ -54,6 +55,7 @@ class Check {
   void members();
   void redundancy();
   void waits() { add_wait_findings(state_, tally_, report_.findings); }
+  void losses() { add_loss_findings(state_, report_.findings); }
   void recovery();
   void each_disk();
   void own_disk();
@@ -69,11 +71,14 @@ class Check {
     report_.findings.push_back({severity, code, std::move(text), {}, pool_subject(state_, pool)});
   }
   void add(Severity severity, const char* code, std::string text, std::string node = {}) {
-    report_.findings.push_back({severity, code, std::move(text), std::move(node)});
+    report_.findings.push_back(
+        {severity, code, std::move(text), std::move(node), {}, std::exchange(next_.remedies, {})});
   }
+  // For the finding that is added next.
+  std::string advise(std::string_view action, NodeId node = 0) { return next_.advise(action, node); }
   bool others_can_take_data_of(const cluster::Member& member) const;
   void down(const cluster::Member& member);
-  std::string how_to_remove(const cluster::Member& member) const;
+  std::string how_to_remove(const cluster::Member& member);
 
   const cluster::State& state_;
   const NodeStatus& status_;
@@ -81,20 +86,30 @@ class Check {
   const VdiTally& tally_;
   std::string self_, name_;  // its address, and how messages name it
   CheckReport report_;
+  Finding next_;
 };
 
 void Check::service() {
   if (!status_.open)
     add(Severity::error, "STARTING", "node " + name_ + " is still starting: it is reading its cluster log and journal",
         self_);
-  if (status_.open && status_.starting && status_.leader_id == 0)
+  if (status_.open && status_.starting && status_.leader_id == 0 && !status_.has_lost_log)
     add(Severity::error, "STARTING", "node " + name_ + " is still starting: it has not heard from a leader yet", self_);
-  if (status_.leader_id == 0 && !status_.starting)
+  if (status_.leader_id == 0 && status_.has_lost_log) {
+    add(Severity::error, "NO_MAJORITY",
+        "node " + name_ +
+            " has lost its data directory, and waits for a leader. If most nodes have lost theirs, start them all, "
+            "then continue from the cluster state on their drives with " +
+            advise(remedy::replace_log) + " (docs/disasters.md)",
+        self_);
+  } else if (status_.leader_id == 0 && !status_.starting) {
+    advise(remedy::start_node);
     add(Severity::error, "NO_MAJORITY",
         "no leader: node " + name_ +
             " cannot reach a majority of the cluster; start the missing nodes or repair the network" +
-            all_vdis_wait(state_),
+            all_vdis_wait(state_) + ". If they are lost for good, run " + advise(remedy::replace_log),
         self_);
+  }
   if (!state_.formatted && status_.leader_id != 0)
     add(Severity::error, "NOT_FORMATTED", "the cluster is not formatted; run `dog cluster format`");
   if (state_.shut_down) add(Severity::error, "SHUT_DOWN", "the cluster is shut down; start its nodes again");
@@ -103,10 +118,10 @@ void Check::service() {
 }
 
 // Names the node by its id, because several members may have had its address.
-std::string Check::how_to_remove(const cluster::Member& member) const {
+std::string Check::how_to_remove(const cluster::Member& member) {
   if (member.draining) return "it is being drained, and leaves the node list when recovery has finished";
   if (status_.leader_id == 0) return "it cannot be removed until the cluster has a leader";
-  const std::string drain = "run `dog node drain " + id_text(member.id) + "`";
+  const std::string drain = "run " + advise(remedy::drain_node, member.id);
   const auto [pool, zones] = cluster::shortage_without(state_, member);
   if (zones == 0) return "if it is permanently lost, " + drain;
   return "if it is permanently lost, first start a storage node in " + std::to_string(zones) + " more " + pool->domain +
@@ -142,6 +157,7 @@ void Check::down(const cluster::Member& member) {
                                 ? (others_can_take_data_of(member) ? "; its data is assigned to other nodes" : "")
                             : state_.epochs.size() > 1 ? ""
                                                        : "; its data is not reassigned until the grace time ends";
+  advise(remedy::start_node, member.id);
   add(Severity::error, "NODE_DOWN",
       "node " + node_text(member) + " is down" + share + ". Start it again; " + how_to_remove(member), address);
 }
@@ -166,12 +182,14 @@ void Check::members() {
       add(Severity::error, "NODE_GONE", "node " + node_text(*member) + " has just gone down: it refuses connections",
           to_string(member->address));
   for (const NodeId id : state_.missing())
-    if (const cluster::Member* member = state_.member(id))
+    if (const cluster::Member* member = state_.member(id)) {
+      advise(remedy::start_node, id);
       add(Severity::error, "NODE_AWAITED",
           "node " + node_text(*member) +
-              " may hold the only copy of some data: requests for it wait. Start the node, or "
-              "declare it lost with `dog cluster recover force`",
+              " may hold the only copy of some data: requests for it wait. Start the node, or declare it lost with " +
+              advise(remedy::declare_lost, state_.level >= disasters_level ? id : 0),
           to_string(member->address));
+    }
   for (const auto& [id, member] : state_.members) {
     if (!member.draining || !member.up) continue;
     const bool drained = state_.is_drained(id);
@@ -210,7 +228,7 @@ void Check::recovery() {
   if (state_.recovery_off)
     add(Severity::warning, "RECOVERY_OFF",
         std::string("recovery is disabled: lost copies are not rebuilt") +
-            (open ? ", and recovery is needed now" : "") + "; run `dog cluster recover enable`" +
+            (open ? ", and recovery is needed now" : "") + "; run " + advise(remedy::enable_recovery) +
             (open ? degraded_until_recovered(tally_.until_recovered) : ""));
   const auto slow = [](std::uint64_t rate) { return rate != 0 && rate < slow_recovery; };
   if (slow(state_.recovery_rates.busy) || slow(state_.recovery_rates.idle))
@@ -240,7 +258,8 @@ void Check::each_disk() {
   for (const DiskStatus& disk : status_.disks) {
     const std::string which = "drive " + disk.path + " of node " + name_;
     if (disk.state >= State::refused) {
-      if (auto finding = unused_drive_finding(disk, status_.id, self_)) report_.findings.push_back(std::move(*finding));
+      if (auto finding = unused_drive_finding(disk, status_.id, self_, !state_.losses.empty()))
+        report_.findings.push_back(std::move(*finding));
     } else if (!disk.why.empty()) {
       add(Severity::warning, "DISK_NOT_EMPTIED", which + " cannot be drained: " + disk.why, self_);
     } else if (const Fullness step = fullness(disk.free, disk.total, 0); step != Fullness::roomy) {
@@ -256,9 +275,10 @@ void Check::own_disk() {
         "node " + name_ +
             " has lost flushed writes with a damaged journal, deleted files or a restored drive, and is recovering "
             "them from other nodes. If "
-            "recovery does not finish with all nodes up, no other copy has them: `dog cluster recover force --damaged` "
-            "accepts the older data",
+            "recovery does not finish with all nodes up, no other copy has them: " +
+            advise(remedy::accept_damage) + " accepts the older data",
         self_);
+  if (status_.misses_disk) advise(remedy::take_back_drives, status_.id);
   if (status_.misses_disk)
     add(Severity::warning, "DISK_LOST",
         "node " + name_ +
@@ -369,6 +389,7 @@ CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
   check.service();
   check.members();
   check.waits();
+  check.losses();
   check.redundancy();
   check.recovery();
   check.each_disk();

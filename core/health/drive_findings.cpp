@@ -7,7 +7,8 @@
 
 namespace sd::client {
 
-std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node, const std::string& address) {
+std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node, const std::string& address,
+                                            bool data_is_lost) {
   const bool refused = drive.state == DiskStatus::State::refused;
   if (!refused && !drive.needs_operator) return std::nullopt;
   const std::vector<std::string> operands{drive.path, id_text(node)};
@@ -20,11 +21,15 @@ std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node
     text = "drive " + drive.path + " of node " + address + " has failed or is missing, and is no longer used" +
            (has_path ? "; replace it, then run `" + shell_command("dog node md plug", operands) + "`" : "");
   }
+  Finding finding{
+      drive.needs_operator ? Severity::warning : Severity::note, refused ? "DISK_REFUSED" : "DISK_FAILED", {}, address};
+  if (data_is_lost && drive.path.starts_with('/'))
+    text += ". It may hold lost data: if it can be read, first run " +
+            finding.advise(remedy::salvage_drive, node, drive.path);
   if (drive.needs_operator)
-    text += ". To continue without it, run `" + shell_command("dog node md dismiss", operands) + "`";
-  text.resize(std::min(text.size(), wire::max_string));
-  return Finding{drive.needs_operator ? Severity::warning : Severity::note, refused ? "DISK_REFUSED" : "DISK_FAILED",
-                 std::move(text), address};
+    text += ". To continue without it, run " + finding.advise(remedy::dismiss_drive, node, drive.path);
+  finding.text = text.substr(0, wire::max_string);
+  return finding;
 }
 
 std::string unused_drives_text(const std::vector<DiskStatus>& drives) {

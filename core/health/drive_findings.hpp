@@ -9,7 +9,8 @@
 namespace sd::client {
 
 // DISK_FAILED or DISK_REFUSED; nothing if the drive is in use, was unplugged, or has failed and was dismissed.
-std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node, const std::string& address);
+std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node, const std::string& address,
+                                            bool data_is_lost = false);
 
 // It stays until an operator replaces or dismisses the drive. Release 4e04082 reports DISK_FAILED as a note.
 inline bool is_failed_drive(const Finding& finding) {

@@ -18,6 +18,8 @@ std::uint64_t mirror_age_s(const cluster::Clock& then, const cluster::Clock& now
 
 // The peer may have supplied the text.
 std::string mirror_error(const cluster::State& state, const cluster::Mirror& mirror) {
+  if (const cluster::Vdi* held = holds_mirror(state, mirror))
+    return "VDI " + cluster::in_quotes(held->name) + " may have older data than the secondary";
   if (mirror.error.empty() && mirror.role == cluster::MirrorRole::primary) return cut_objection(state, mirror).text;
   std::string text = printable(mirror.error);
   if (text.size() > cluster::max_mirror_error) text = printable(text.substr(0, cluster::max_mirror_error));
@@ -95,7 +97,17 @@ void add_mirror_findings(const cluster::State& state, std::vector<Finding>& find
       findings.push_back(
           {severity, code, "mirror " + cluster::in_quotes(entry.name) + " " + text, {}, {"mirror", entry.name}});
     };
-    if (!entry.damaged.empty())
+    if (const cluster::Vdi* held = holds_mirror(state, mirror);
+        held && doubt_of(state, *held) == cluster::Doubt::older) {
+      add(Severity::error, "MIRROR_HELD",
+          "is held: " + entry.error + ". Promote the secondary with --force and fail back, or copy the ranges that ");
+      Finding& finding = findings.back();
+      finding.text += finding.advise(remedy::list_loss, 0, held->name) +
+                      " lists from it. To replace the secondary's data instead, run ";
+      finding.text += finding.advise(remedy::acknowledge_loss, 0, held->name);
+      continue;
+    }
+    if (!entry.damaged.empty() && !holds_mirror(state, mirror))
       add(Severity::warning, "MIRROR_DAMAGED",
           "may have lost blocks of VDI " + cluster::in_quotes(entry.damaged.front()) +
               (entry.damaged.size() > 1 ? " and others" : "") + " on this cluster; " +

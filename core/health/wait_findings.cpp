@@ -18,7 +18,7 @@ std::string cause_of(const cluster::State& state, cluster::PoolId pool, Redundan
 }
 
 // What is awaited, and then the remedies. Empty if no node is.
-std::string awaited_text(const cluster::State& state, const std::set<NodeId>& awaited) {
+std::string awaited_text(const cluster::State& state, const std::set<NodeId>& awaited, Finding& finding) {
   constexpr std::size_t most = 8, bytes = 300;
   std::multimap<Endpoint, const cluster::Member*> by_address;
   for (const NodeId id : awaited)
@@ -27,36 +27,42 @@ std::string awaited_text(const cluster::State& state, const std::set<NodeId>& aw
   for (const auto& [address, member] : by_address) {
     const std::string node = node_text(*member);
     const auto loss = state.storage_losses.find(member->id);
+    const bool misses_drive = loss != state.storage_losses.end() && loss->second.drive_since;
     if (!member->up)
       down.add(node);
     else if (loss == state.storage_losses.end())
       sidelined.add(node);
-    else if (!loss->second.drive_since)
+    else if (!misses_drive)
       damaged.add(node);
     else
       drives.add((loss->second.drives.empty() ? "a drive" : loss->second.drives) + " of node " + node);
+    if ((member->up && !misses_drive) || finding.remedies.size() >= 2 * most) continue;
+    finding.advise(member->up ? remedy::take_back_drives : remedy::start_node, member->id);
+    finding.advise(remedy::declare_lost, member->id);
   }
+  const std::string accept = damaged.count() > 0 ? finding.advise(remedy::accept_damage) : "";
+  std::ranges::stable_partition(finding.remedies, [](const Remedy& each) { return !each.gives_up_data(); });
   std::string text;
-  const auto tell = [&](const NameList& names, const char* what, const char* remedy) {
-    if (names.count() > 0) text += std::string(". ") + what + ": " + names.text() + "; " + remedy;
+  const auto tell = [&](const NameList& names, const char* what, const std::string& advice) {
+    if (names.count() > 0) text += std::string(". ") + what + ": " + names.text() + "; " + advice;
   };
   tell(down, "Nodes that are down", "start them, or declare them lost with `dog cluster recover force`");
   tell(drives, "Drives that are missing or have failed",
        "mount them and restart their nodes with `--take-back-disks`, or leave those nodes running and declare the "
        "drives lost with `dog cluster recover force NODE`");
-  tell(damaged, "Nodes that have lost flushed writes",
-       "accept their older data with `dog cluster recover force --damaged`");
+  tell(damaged, "Nodes that have lost flushed writes", "accept their older data with " + accept);
   tell(sidelined, "Nodes that are out of the write path", "check their drives and links");
   return text;
 }
 
-std::string unavailable(const cluster::State& state, const cluster::Pool& pool, const PoolTally& tally) {
+std::string unavailable(const cluster::State& state, const cluster::Pool& pool, const PoolTally& tally,
+                        Finding& finding) {
   std::string text = "requests wait" + in_pool_text(state, pool) + " for data that is out of reach";
   if (const NameList& vdis = tally.waiting_vdis; vdis.count() > 0)
     text += ", of " + vdis.counted("VDI", "VDIs") + ": " + vdis.text();
   else  // most snapshots wait with their VDI
     text += ", of " + tally.waiting_snapshots.counted("snapshot", "snapshots") + ": " + tally.waiting_snapshots.text();
-  const std::string awaited = awaited_text(state, tally.awaited);
+  const std::string awaited = awaited_text(state, tally.awaited, finding);
   return text + (awaited.empty() ? cause_of(state, pool.id, tally.widest_waiting) : awaited);
 }
 
@@ -69,8 +75,10 @@ void add_wait_findings(const cluster::State& state, const VdiTally& tally, std::
       findings.push_back({severity, std::string(code), std::move(text), {}, pool_subject(state, pool_id)});
     };
     const PoolTally& own = tally.of(id);
-    if (own.waiting_vdis.count() + own.waiting_snapshots.count() > 0)
-      add(Severity::error, "DATA_UNAVAILABLE", wait_texts::unavailable(state, pool, own));
+    if (Finding advice; own.waiting_vdis.count() + own.waiting_snapshots.count() > 0) {
+      add(Severity::error, "DATA_UNAVAILABLE", wait_texts::unavailable(state, pool, own, advice));
+      findings.back().remedies = std::move(advice.remedies);
+    }
     if (own.below_floor.count() > 0)
       add(Severity::error, "BELOW_MIN_COPIES",
           "writes wait" + in_pool_text(state, pool) +

@@ -37,6 +37,7 @@ struct ReplicaEffects {
   std::vector<std::pair<NodeId, peer::DigestReply>> digests;
   std::vector<member_detail::Fences::Fence> fences;  // new ones, for DirectRules
   StoreEffects store;
+  std::vector<StoreDone> local_answers;  // see Disks::local_tickets
 };
 
 namespace member_detail {

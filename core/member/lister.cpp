@@ -18,7 +18,7 @@ void merge_drive_lists(ListJob& job) {
   std::vector<peer::Listed>& objects = job.listing.objects;
   const Vid vid = job.request.vid;
   for (const Oid oid : job.unsettled)
-    if (oid >= job.request.oid &&
+    if (oid >= job.request.oid && !job.request.oid.is_remains() &&
         (job.walk != 0 ? oid < job.until
                        : oid == Oid::data(vid, oid.index()) || oid == Oid::index_object(vid, oid.index())))
       objects.push_back({oid, 0, {}});

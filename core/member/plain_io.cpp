@@ -14,6 +14,7 @@ StoreCall store_call_for(std::uint64_t ticket, Request& change) {
                  change.offset};
   call.origin = change.origin;
   call.trims = change.trims;
+  call.note = std::move(change.note);
   SD_ASSERT(change.payload.size() <= 1, "a write carries one slice");
   if (!zero && !change.payload.empty()) call.data = std::move(change.payload.front());
   change.payload.clear();

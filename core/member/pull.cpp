@@ -149,6 +149,7 @@ Next Pull::on_differences(NodeId from, Reply&& reply) {
   if (failure_ != Status::ok) return failed();
   base_ = reply.base;
   recent_ = std::move(reply.recent);
+  note_ = request_.note.value_or(reply.note);
   chunks_left_ = reply.chunks;
   with_delta_ = request_.previous != Version{};  // whatever became of it: its blocks are compared, not its history
   claim_space(chunks_left_);
@@ -255,7 +256,8 @@ Next Pull::more() {
     return {};
   }
   step_ = Step::ending;
-  context_.store.end_sync(context_.now, id_, key(), request_.version, base_, context_.out->store, std::move(recent_));
+  context_.store.end_sync(context_.now, id_, key(), request_.version, base_, context_.out->store, std::move(recent_),
+                          std::move(note_));
   return {};
 }
 

@@ -66,6 +66,7 @@ class Pull final : public Copying {
   std::uint64_t asked_[chunks_at_once] = {};  // chunk + 1 of each fetch under way, by place
   Version base_;
   RecentWrites recent_;
+  std::string note_;
   bool with_delta_ = false;  // what is held already is worth a look
   DeltaChunks held_;         // of chunks asked for
   bool stages_ = false;

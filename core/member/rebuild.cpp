@@ -159,6 +159,7 @@ Next Rebuild::on_differences(NodeId from, Reply&& reply) {
   if (failure_ != Status::ok) return failed();
   base_ = reply.base;
   recent_ = std::move(reply.recent);
+  note_ = request_.note.value_or(reply.note);
   chunks_left_ |= reply.chunks & all_chunks();
   if (!waiting_for_.empty()) return {};
   claim_space(chunks_left_);
@@ -285,7 +286,8 @@ Next Rebuild::more() {
   }
   if (!chunks_.empty() || storing_ > 0 || chunks_left_ != 0) return {};
   step_ = Step::ending;
-  context_.store.end_sync(context_.now, id_, key(), request_.version, base_, context_.out->store, std::move(recent_));
+  context_.store.end_sync(context_.now, id_, key(), request_.version, base_, context_.out->store, std::move(recent_),
+                          std::move(note_));
   return {};
 }
 

@@ -67,6 +67,7 @@ class Rebuild final : public Copying {
   std::vector<Chunk> chunks_;               // asked for
   Version base_;
   RecentWrites recent_;
+  std::string note_;
 };
 
 }  // namespace sd::member_detail

@@ -6,6 +6,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/member/exclusion.hpp"
+#include "core/member/keep_remains.hpp"
 #include "core/member/lister.hpp"
 #include "core/member/pull.hpp"
 #include "core/member/rebuild.hpp"
@@ -74,17 +75,20 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
   }
   // Of a deleted disk nobody needs to know which copy counts: the purge comes again for the other one.
   const bool ends = vdi && vdi->deleting && !context_.store.mover().moving();
-  if (context_.store.holds_back(request.oid) && !ends) {
+  const bool held = context_.store.holds_back(request.oid) ||
+                    (request.op == Request::Op::set_aside && context_.store.holds_back(request.oid.remains()));
+  if (held && !ends) {
     SD_SOMETIMES(true, request_waits_for_disk);
     park(from, std::move(request), current);
     return;
   }
-  const auto job = context_.copying.find(request.oid);
+  const auto job = context_.copying.find(request.oid.original());
   const bool is_copying = job != context_.copying.end();
   if (is_copying && copying(job->second)->holds_requests()) return park(from, std::move(request), current);
   if (context_.reserve.missing() > 0 && is_fenced(from, request)) return;
   switch (request.op) {
     case Request::Op::space: answer_space(from, request); return;
+    case Request::Op::set_aside:
     case Request::Op::exclude:
     case Request::Op::pull:
     case Request::Op::repair: start_copying(from, std::move(request)); return;
@@ -219,7 +223,7 @@ void Replica::rebalance(Time now, ReplicaEffects& out) {
 }
 
 bool Replica::uses(Oid oid) const {
-  if (context_.copying.contains(oid)) return true;
+  if (context_.copying.contains(oid.original())) return true;
   bool found = false;
   context_.jobs.each([&](std::uint64_t, const member_detail::Job& job) {
     if (const auto* served = std::get_if<Served>(&job)) found = found || served->request.oid == oid;
@@ -231,8 +235,8 @@ void Replica::move_next() {
   if (!context_.throttle.take(context_.now, 0, context_.state.recovery_rates)) return;
   const auto next = context_.store.mover().next_to_move([&](Oid oid) { return !uses(oid); });
   if (next)
-    context_.store.mover().move(context_.now, *next, context_.jobs.insert(member_detail::Moving{}),
-                                context_.out->store);
+    context_.store.mover().move(context_.now, *next, context_.jobs.insert(member_detail::Moving{}), context_.out->store,
+                                member_detail::holder_tag(context_));
 }
 
 void Replica::on_moving(std::uint64_t id, StoreDone&& done) {
@@ -243,6 +247,7 @@ void Replica::on_moving(std::uint64_t id, StoreDone&& done) {
   moved_ = true;
   const auto damaged = context_.store.mover().take_damaged();
   if (!damaged || !context_.state.find(damaged->vid())) return;
+  if (damaged->is_remains()) return context_.store.mover().on_repaired(*damaged, true);  // no other copy is known
   Request repair =
       whole_repair(context_.state, context_.placement.of(context_.state, damaged->vid()), context_.self, *damaged);
   repair.asker = peer::Asker::member;
@@ -277,6 +282,8 @@ void Replica::start_copying(NodeId from, Request&& request) {
     made = std::make_unique<Pull>(context_, id, from, std::move(request));
   else if (request.op == Request::Op::exclude)
     made = std::make_unique<Exclusion>(context_, id, from, std::move(request));
+  else if (request.op == Request::Op::set_aside)
+    made = std::make_unique<member_detail::KeepRemains>(context_, id, from, std::move(request));
   else
     made = std::make_unique<Repair>(context_, id, from, std::move(request));
   Copying& started = *made;
@@ -292,7 +299,7 @@ bool Replica::joins_other(NodeId from, const Request& request) {
   if (active == context_.copying.end()) return false;
   const std::uint64_t id = active->second;
   Copying& other = *copying(id);
-  if (request.op == Request::Op::repair) {
+  if (request.op == Request::Op::repair || request.op == Request::Op::set_aside) {
     context_.answer(from, context_.reply_to(request, Status::busy));
     return true;
   }
@@ -396,6 +403,7 @@ void Replica::settle() {
 }
 
 void Replica::on_store_done(StoreDone&& done) {
+  if (done.ticket >= Disks::local_tickets) return context_.out->local_answers.push_back(std::move(done));
   if (!context_.store.ended(done)) return;
   const std::uint64_t id = done.ticket;
   member_detail::Job* job = context_.jobs.find(id);

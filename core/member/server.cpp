@@ -149,6 +149,12 @@ void Server::begin(std::uint64_t id, Served& served) {
     case Op::query:
       served.step = Step::look;
       served.strips = store.strips(r.oid);
+      if (r.oid.is_remains()) {  // a salvage may have added other strips: the next one after `strip` is wanted
+        std::erase_if(served.strips, [&](std::uint8_t strip) { return strip != 0 && strip <= r.strip; });
+        served.strips.resize(std::min<std::size_t>(served.strips.size(), 1));
+        served.request.strip = served.strips.empty() ? 0 : served.strips.front();
+        return store.query(now, id, {r.oid, served.request.strip}, out);
+      }
       if (served.strips.size() > 1) served.step = Step::look_at_strips;
       store.query(now, id, served.strips.empty() ? key : ObjectKey{r.oid, served.strips.back()}, out);
       return;
@@ -178,6 +184,7 @@ void Server::begin(std::uint64_t id, Served& served) {
     case Op::repair:
     case Op::list:
     case Op::exclude:
+    case Op::set_aside:
     case Op::space:
     case Op::lost:
     case Op::show_receipts:
@@ -263,10 +270,13 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
       } else if (done.status == Status::ok && context_.leftover(done, r.vid)) {
         context_.forget(r.oid);
         done.info = {};
+        done.note.clear();
         done.pending.clear();
       }
-      if (done.status == Status::ok && !Context::is_here(done) && context_.may_have_lost(r.oid) &&
-          !SD_BUG(deny_lost_disk))
+      if (SD_BUG(declaration_takes_node) && context_.store.are_declared_lost() && r.asker == peer::Asker::owner)
+        done = {};
+      if (done.status == Status::ok && !Context::is_here(done) && !r.oid.is_remains() &&
+          context_.may_have_lost(r.oid) && !SD_BUG(deny_lost_disk))
         served.perhaps_lost = done.info.exists = done.info.incomplete = true;
       answer(served, done.status, done);
       return true;
@@ -348,8 +358,10 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   Reply reply = context_.reply_to(r, status, done.info);
   reply.chunks = done.chunks;
   reply.journal_full = done.journal_full;
+  reply.note = done.note;
   if (status == Status::ok && r.op == Op::query) {
     reply.exists = Context::is_here(done);
+    reply.only_remains = (!reply.exists || served.perhaps_lost) && context_.store.holds(r.oid.remains());
     reply.blind_through = context_.blind_through(ObjectRange::of(r.oid), !served.perhaps_lost);
     if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
     if (served.perhaps_lost && context_.store.are_declared_lost()) reply.cause = Reply::Cause::drives_declared_lost;

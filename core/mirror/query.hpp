@@ -19,6 +19,7 @@ enum class Step : std::uint8_t {
   read_base,
   find_lost,
   refill,
+  confirm,
   // To the other cluster:
   hello,
   begin,

@@ -26,6 +26,7 @@ void Transfer::run(Time now, std::uint64_t rate, Queries& out) {
     if (before == Phase::copying) copy(now, out);
     if (before == Phase::flushing && in_flight_ == 0) batch_.phase = Phase::verifying;
     if (before == Phase::verifying) verify(out);
+    if (before == Phase::confirmed) record(out);
   }
 }
 
@@ -216,8 +217,12 @@ void Transfer::verify(Queries& out) {
   if (in_flight_ > 0) return;
   batch_.checks.clear();
   batch_.next_check = 0;
-  batch_.phase = retries_.empty() ? Phase::recording : Phase::copying;
-  if (!retries_.empty()) return;
+  batch_.phase = retries_.empty() ? Phase::confirming : Phase::copying;
+  if (retries_.empty()) out.push_back({Step::confirm, client::MirrorConfirm{scan_.manifest().mirror.text}});
+}
+
+void Transfer::record(Queries& out) {
+  batch_.phase = Phase::recording;
   progress_.objects = scan_.position();
   progress_.sent_bytes += Query{Step::advance, client::MirrorAdvance{}}.frame_size();
   out.push_back({Step::advance,
@@ -246,6 +251,10 @@ std::string Transfer::on_reply(const Subject& subject, std::string bytes) {
   const auto [step, object, offset] = subject;
   if (step == Step::changes || step == Step::stored || step == Step::stored_there)
     return scan_.on_page(step, bytes) ? "" : "the list of changes is invalid";
+  if (step == Step::confirm) {
+    batch_.phase = Phase::confirmed;
+    return {};
+  }
   if (Refill::owns(step)) return on_refill_reply(subject, bytes);
   if (is_remote(step)) {
     --in_flight_;

@@ -1,6 +1,6 @@
 // One attempt to copy a cut into the staging VDIs, in batches of objects, as far as its ChangeScan goes.
 //
-// A batch is written, flushed, verified and recorded, in that order. The digests must follow the flush: if the target
+// A batch is written, flushed, verified, confirmed and recorded, in that order. The digests must follow the flush: if the target
 // loses power after a write, the flush succeeds without that write. An object that fails its digest is sent again by a
 // more thorough method, within its batch.
 #pragma once
@@ -47,7 +47,7 @@ class Transfer {
   Time next_deadline() const;
 
  private:
-  enum class Phase : std::uint8_t { copying, flushing, verifying, recording };
+  enum class Phase : std::uint8_t { copying, flushing, verifying, confirming, confirmed, recording };
   enum class Method : std::uint8_t {
     blocks,   // sends the changed blocks, and verifies these
     compare,  // sends the changed blocks, and verifies the whole object
@@ -95,6 +95,7 @@ class Transfer {
   void queue_writes(const Reading& reading);
   void flush(Queries& out);
   void verify(Queries& out);
+  void record(Queries& out);
   std::string on_digest(std::uint64_t object, const std::string& digest);
   std::string object_text(std::uint64_t object) const;
   void send(Query query, Queries& out);

@@ -12,6 +12,7 @@ namespace sd {
 void Chores::tick(Time now, std::uint64_t wall_s, bool member, bool serving) {
   wall_s_ = wall_s;
   if (member) purge_deleted(now);
+  if (serving) remove_spent_remains(now);
   collector_.tick(now, serving && !node_.state.recovery_off, requests_);
   // Data can be newer than the checksums that a damaged journal has left. Recovery replaces both, and a whole pass
   // follows.
@@ -58,12 +59,37 @@ void Chores::purge_deleted(Time now) {
   }
 }
 
+// Remains are kept while the log has a loss of their object, or may yet get one.
+void Chores::remove_spent_remains(Time now) {
+  constexpr std::size_t looks_per_tick = 64;
+  const cluster::State& state = node_.state;
+  const std::vector<Oid> stored = node_.store.objects_from(next_remains_, looks_per_tick);
+  constexpr Oid first_of_data = Oid{}.remains(), first_of_indexes = Oid::index_object(0, 0).remains();
+  const auto end = std::ranges::find_if_not(stored, &Oid::is_remains);
+  if (end == stored.begin()) next_remains_ = next_remains_ < first_of_indexes ? first_of_indexes : first_of_data;
+  for (const Oid remains : std::ranges::subrange(stored.begin(), end)) {
+    next_remains_ = {remains.value + 1};
+    const Oid oid = remains.original();
+    const cluster::Vdi* vdi = state.find(oid.vid());
+    if (!vdi || vdi->deleting || cluster::is_unassessed(state, *vdi, ObjectRange::of(vdi->vid))) continue;
+    if (const cluster::LossRecord* loss = cluster::loss_of(state, vdi->vid))
+      if (oid.is_data() ? loss->ranges.has_declared(oid.index()) : loss->ranges.has_declared()) continue;
+    peer::ObjectRequest request;
+    request.asker = peer::Asker::purge;
+    request.op = peer::ObjectRequest::Op::remove;
+    request.vid = vdi->vid;
+    request.generation = state.generation(vdi->vid);
+    request.oid = remains;
+    node_.replica.on_request(now, node_.self, std::move(request), true, node_.replica_fx);
+  }
+}
+
 void Chores::scrub(Time now) {
   if (!may_scrub_) return;
   const cluster::State& state = node_.state;
   const auto wanted = [&](Oid oid) {
     const auto* vdi = state.find(oid.vid());
-    return vdi && !vdi->deleting && !SD_BUG(scrub_nothing);
+    return vdi && !vdi->deleting && !oid.is_remains() && !SD_BUG(scrub_nothing);
   };
   const auto stored = [&](Oid from, std::size_t most) { return node_.store.objects_from(from, most); };
   const Scrub::Circumstances node{scrub_every_ != 0 ? scrub_every_ : seconds(scrub_period_s()), wall_s_,

@@ -35,6 +35,8 @@ class Chores {
   void tick(Time now, std::uint64_t wall_s, bool member, bool serving);
   // To be proposed, if the scrub's position is due to be saved.
   std::optional<cluster::MarkScrub> scrub_mark(Time now, bool stopping);
+  // Once for each such object that the collector meets: see cluster::NoteLostChanges.
+  bool has_found_lost_changes() { return collector_.take_lost_changes(); }
   // To any of the three. A request that comes back is for the disk's owner; its answer goes to `on_compared`.
   std::optional<IoRequest> on_reply(Time now, NodeId from, peer::ObjectReply&& reply);
   // Before on_reply: the object, if the reply says that the scrub could not repair it.
@@ -51,6 +53,7 @@ class Chores {
 
  private:
   void purge_deleted(Time now);
+  void remove_spent_remains(Time now);
   std::uint32_t scrub_period_s() const;
   void scrub(Time now);
   std::optional<IoRequest> on_scrubbed(const peer::ObjectReply& reply);
@@ -62,6 +65,7 @@ class Chores {
   std::uint64_t wall_s_ = 0;  // as of the last tick
   bool may_scrub_ = false;    // likewise
   bool has_resumed_ = false;
+  Oid next_remains_ = Oid{}.remains();  // to be looked at
   Collector::Requests requests_;
   std::optional<Oid> comparing_;  // the owner checks this object for the scrub
 };

@@ -110,6 +110,7 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
     return refuse(entry, "it is a copy of " + other->path + "; to use it as a separate drive, " + reuse);
   const auto known = std::ranges::find(identity_.disks(), label->id, &control::DiskRecord::id);
   if (known == identity_.disks().end() && !label->used) return make_new();  // it was being added when the node died
+  entry.is_stale = known == identity_.disks().end();
   if (known == identity_.disks().end())
     return refuse(entry,
                   "its data is stale: the node has continued without it. To reuse it, wait until `dog cluster check` "
@@ -167,7 +168,24 @@ void FurtherDisks::judge_missing() {
              "replacement, run `" +
                  shell_command("dog node md plug", {entry.path, id_text(identity_.id())}) + "`");
   }
+  // Lost drives stand in the order of their loss.
+  std::ranges::stable_partition(records, [&](const control::DiskRecord& record) {
+    return std::ranges::find(identity_.disks(), record.id, &control::DiskRecord::id)->lost == record.lost;
+  });
   if (missing) pending_records_ = std::move(records);
+}
+
+// The writes that a drive has missed left newer copies or markers on other drives. One that failed later may have those.
+void FurtherDisks::judge_taken_back(std::vector<DiskOp>& disk) {
+  bool hides_writes = false;
+  for (const control::DiskRecord& record : pending_records_ ? *pending_records_ : identity_.disks()) {
+    if (!record.lost) continue;
+    const bool is_back = std::ranges::any_of(
+        entries_, [&](const Entry& entry) { return entry.id == record.id && entry.state < State::refused; });
+    hides_writes = hides_writes || (has_taken_back_ && !is_back);
+    has_taken_back_ = has_taken_back_ || is_back;
+  }
+  if (hides_writes && identity_.level() >= disasters_level) identity_.note_lost_writes(true, pool_, disk);
 }
 
 void FurtherDisks::write_label(const Entry& entry, bool spare, std::vector<DiskOp>& disk) {
@@ -198,6 +216,7 @@ void FurtherDisks::advance(std::vector<DiskOp>& disk) {
   if (!starting_ || std::ranges::any_of(entries_, [](const Entry& e) { return e.state == State::looking; })) return;
   judge_missing();
   if (!fatal_.empty()) return;
+  judge_taken_back(disk);
   for (const Entry& entry : entries_)
     if (entry.state == State::labelling) write_label(entry, false, disk);
   if (pending_records_) note(disk);
@@ -275,7 +294,8 @@ void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::stri
   record->lost = true;
   record->was_redundant = joined && redundant;
   if (!joined) record->stamp = entry->previous;
-  if (!lost) records.erase(record);
+  std::rotate(record, record + 1, records.end());
+  if (!lost) records.pop_back();
   identity_.set_disks(std::move(records), pool_, disk);
 }
 

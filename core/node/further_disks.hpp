@@ -43,6 +43,7 @@ class FurtherDisks {
     bool has_extents = false;   // an extent store
     bool expected = false;      // named at the start, or plugged in place of a failed drive
     bool has_replaced = false;  // a former drive
+    bool is_stale = false;      // refused, because the node has continued without it
     // Of its label:
     Incarnation previous = 0;
     bool fresh = false;
@@ -92,6 +93,7 @@ class FurtherDisks {
   Incarnation missed_alone() const;
   // Some disk is lost, and it still matters.
   bool misses_some() const;
+  bool has_taken_back() const { return has_taken_back_; }
   // It does not matter any more.
   void miss_nothing(std::vector<DiskOp>& disk);
 
@@ -106,6 +108,7 @@ class FurtherDisks {
   void judge(Entry& entry, const DiskDone& done);
   void refuse(Entry& entry, std::string why);
   void judge_missing();
+  void judge_taken_back(std::vector<DiskOp>& disk);
   void advance(std::vector<DiskOp>& disk);
   void write_label(const Entry& entry, bool spare, std::vector<DiskOp>& disk);
   void note(std::vector<DiskOp>& disk);
@@ -120,7 +123,7 @@ class FurtherDisks {
   std::vector<Entry> entries_;
   std::vector<Entry> ready_;
   std::string fatal_;
-  bool forget_ = false, take_back_ = false;
+  bool forget_ = false, take_back_ = false, has_taken_back_ = false;
   bool starting_ = false;                                            // what is missing is not known yet
   std::optional<std::vector<control::DiskRecord>> pending_records_;  // to be written down with what comes next
 };

@@ -113,7 +113,7 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
 }
 
 void Node::Impl::maybe_run(Time now) {
-  if (phase != Phase::opening || !control.ready() || !store->ready()) return;
+  if (phase != Phase::opening || !control.ready() || !store->ready() || !has_read_log_copies(now)) return;
   phase = Phase::running;
   due.census = std::min(due.census, now + options.census_delay);
   control.run(now, rng);
@@ -138,6 +138,8 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
   } else if (owner == FurtherDisks::disk_tag) {
     storage.on_label(std::move(done), fx);
     on_noted(now, fx);
+  } else if (owner == DriveSalvage::disk_tag) {
+    if (DriveSalvage* salvage = storage.salvage()) salvage->on_label(now, done, replica_fx.store);
   } else if (owner == DriveTrial::disk_tag) {
     drive_trial.on_disk(now, done, replica_fx.store.disk);
   } else if (owner == CacheFile::disk_tag) {
@@ -187,6 +189,9 @@ void Node::Impl::tick(Time now, Effects& fx) {
   report_storage_loss(now);
   if (auto marks = storage.new_marks(now, false)) control.propose_untracked(now, std::move(*marks));
   replica->keep_free(storage.keep_free());
+  write_log_copies(now);
+  if (DriveSalvage* salvage = storage.salvage()) salvage->tick();
+  advance_salvage(now);
   replica->rebalance(now, replica_fx);
   if (now >= due.census) store->start_census(now, replica_fx.store);
   watch_replicas(now, fx);
@@ -219,6 +224,8 @@ void Node::Impl::work_in_background(Time now) {
   // A sidelined node is in no acting set, but its copies are kept for its return.
   chores->tick(now, control.ticker().wall_s(now), control.is_member(), serving() && !sidelined());
   if (auto mark = serving() ? chores->scrub_mark(now, false) : std::nullopt) control.propose_untracked(now, *mark);
+  if (chores->has_found_lost_changes())
+    control.propose_untracked(now, cluster::NoteLostChanges{state.replaced_log.index});
 }
 
 // --- Stop
@@ -480,7 +487,7 @@ bool Node::order(Time now, cluster::CommandBody body, Effects& effects) {
 std::string Node::found_anew(Time now, std::vector<NodeId> survivors, Effects& effects) {
   if (!impl_->control.opened()) return "not running yet";
   impl_->begin(now, effects);
-  std::string why = impl_->fronts.force_new_configuration(std::move(survivors));
+  std::string why = impl_->fronts.force_new_configuration(std::move(survivors), false);
   impl_->settle(now, effects);
   return why;
 }

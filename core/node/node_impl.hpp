@@ -6,6 +6,7 @@
 //   node_shards.cpp the other shards
 //   node_owners.cpp moves VDIs to other nodes
 //   node_recovery.cpp the leader's direction of recovery
+//   node_disasters.cpp copies of the log, and the salvage of a drive
 //   node_slow.cpp   slow replicas
 #pragma once
 #include <memory>
@@ -19,6 +20,7 @@
 #include "core/node/chores.hpp"
 #include "core/node/drive_trial.hpp"
 #include "core/node/label_survey.hpp"
+#include "core/node/log_copies.hpp"
 #include "core/node/node.hpp"
 #include "core/node/peers.hpp"
 #include "core/node/places.hpp"
@@ -73,6 +75,7 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
     access::Principal principal_of(const client::DiskUser& user) const override;
     std::string check_socket(const std::string& name) override;
     client::SocketStatus socket_status(const std::string& name) override;
+    bool holds(Oid oid) const override { return node_.store && node_.store->holds(oid); }
     client::UsageReport stored_objects() const override;
     client::UsagePage usage(const client::SpaceUsage& request) override;
     client::CacheHitList cache_hits() const override;
@@ -93,8 +96,8 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
     std::vector<NodeId> gone_members() const override { return node_.control.gone_members(); }
     std::string name_of(NodeId node) const override { return node_.control.name_of(node); }
     bool takes_plain() const override { return node_.options.security.takes_plain && !node_.control.state().secure; }
-    std::string force_new_configuration(std::vector<NodeId> survivors) override {
-      return node_.control.force_new_configuration(node_.now_, node_.rng, std::move(survivors));
+    std::string force_new_configuration(std::vector<NodeId> survivors, bool were_cut_off) override {
+      return node_.control.force_new_configuration(node_.now_, node_.rng, std::move(survivors), were_cut_off);
     }
     std::vector<Endpoint> known_nodes() const override { return node_.control.known_nodes(); }
     bool is_current(Time since) override;
@@ -195,6 +198,12 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
   ShardCounts counts() const;  // of all shards
   void each_clients(const std::function<void(const ShardClients&)>& visit) const;
 
+  // --- node_disasters.cpp
+  bool has_read_log_copies(Time now);
+  void write_log_copies(Time now);
+  bool carry_local_answers(Time now);
+  void advance_salvage(Time now);
+
   // --- node_slow.cpp
   bool sidelined() const;
   bool evacuating() const;
@@ -244,6 +253,7 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
   std::uint64_t coordinator_term = 0;
   Probations probations{control.state(), outbox, pool, options.lease};
   DriveTrial drive_trial{outbox};
+  LogCopies log_copies{pool};
   Fronts fronts{*this};
 
   // --- What it remembers itself

@@ -37,6 +37,7 @@ void Node::Impl::settle(Time now, Effects& fx) {
     replica->on_store(now, replica_fx);
     busy = carry_requests(now);
     busy |= carry_replies();
+    busy |= carry_local_answers(now);
     busy |= vdis.carry_messages();
     busy |= carry_recovery(now);
     busy |= vdis.carry_answers(fx);
@@ -93,6 +94,7 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
   vdis.on_state();
   if (control.is_member()) storage.check_marks(now, fx);
   storage.follow_declarations();
+  write_log_copies(now);
   replica->on_state(now, control.is_member(), replica_fx);
   control.on_state_seen();
 }
@@ -259,6 +261,9 @@ void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
       if (const auto oid = chores->found_unreadable(from, reply)) vdis.on_unreadable(*oid);
       if (auto check = chores->on_reply(now, from, std::move(reply))) submit(0, std::move(*check));
       return;
+    case Asker::salvage:
+      if (DriveSalvage* salvage = storage.salvage()) salvage->on_reply(reply);
+      return advance_salvage(now);
     case Asker::stop:
       if (from != identity.id()) return;
       phase = Phase::stopped;

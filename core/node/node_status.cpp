@@ -104,6 +104,13 @@ NodeStatus Node::Impl::status_at(Time now) const {
   if (raft.ready()) s.last_term = raft.term_at(s.last_index);
   s.group = raft.group();
   s.stored_level = identity.level();
+  s.has_lost_log = control.awaits_write_off();
+  if (const auto* copy = control.inherited()) {
+    s.last_index = copy->header.index;
+    s.last_term = copy->header.term;
+    s.group = copy->header.group;
+    s.stored_level = copy->state.level;
+  }
   s.requests = all.requests;
   s.checks = all.checks;
   const auto stats = store->stats();

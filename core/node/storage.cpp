@@ -152,7 +152,10 @@ bool Storage::set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx) {
 void Storage::on_attached(std::uint8_t disk, std::string trouble, Effects& fx) {
   const auto at = std::ranges::find(attaching_, disk, &Effects::Attach::number);
   if (at == attaching_.end()) return;
-  further_.add(entry_of(disk, std::move(at->path), std::move(trouble)), fx.disk);
+  if (at->setup.salvage)
+    salvage_->on_attached(trouble, spaces_[disk].extents, store_fx_);
+  else
+    further_.add(entry_of(disk, std::move(at->path), std::move(trouble)), fx.disk);
   attaching_.erase(at);
 }
 
@@ -166,6 +169,7 @@ void Storage::follow_opening(Time now) {
     if (drive.store == failed) store_->take_out(now, drive.number, "cannot write the drive label", store_fx_);
   }
   if (store_->stats().halted) {
+    has_found_loss_ = true;
     identity_.note_lost_writes(true, pool_, store_fx_.disk);
     store_->set_lost_writes(identity_.lost_writes());
     if (!identity_.noting()) store_->accept_losses(now, store_fx_);
@@ -324,6 +328,7 @@ void Storage::watch_space(std::span<const Disks::Info> disks, Effects& fx) {
 void Storage::tick(Time now, Effects& fx) {
   const std::vector<Disks::Info> disks = store_->infos();
   watch_space(disks, fx);
+  tick_salvage(now, fx);
   for (FurtherDisks::Entry& disk : further_.entries()) {
     if (disk.use != DiskUse::leaving || disk.state != FurtherDisks::State::used || !store_->is_empty(disk.number))
       continue;
@@ -360,6 +365,7 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
     if (std::ranges::count(attaching_, path, &Effects::Attach::path) > 0) return "the node is still opening this drive";
     if (last_disk_ + 1 >= cache_file.disk || further_.entries().size() >= control::max_disk_records)
       return "too many drives were plugged since the node started; restart it before adding another";
+    if (setup.salvage) return begin_salvage(path);
     attach_wanted_.push_back({++last_disk_, path, setup});
     return {};
   }
@@ -454,6 +460,8 @@ std::vector<DiskStatus> Storage::list() const {
     if (entry.use == DiskUse::leaving && entry.state == FurtherDisks::State::used) disk.state = State::leaving;
   }
   for (const Effects::Attach& disk : attaching_) add(disk.number, disk.path);
+  // A later plug of the same drive has a higher number.
+  if (salvage_ && salvage_->status().number == last_disk_) disks.push_back(salvage_->status());
   return disks;
 }
 

@@ -11,6 +11,7 @@
 #include "core/api/protocol.hpp"
 #include "core/drives/disks.hpp"
 #include "core/node/disk_watch.hpp"
+#include "core/node/drive_salvage.hpp"
 #include "core/node/further_disks.hpp"
 #include "core/node/node.hpp"
 #include "core/space/fullness.hpp"
@@ -66,6 +67,13 @@ class Storage {
   void check_marks(Time now, Effects& fx);
   // To be proposed, if marks are due and have changed.
   std::optional<cluster::MarkJournals> new_marks(Time now, bool stopping);
+  bool is_checked() const { return marked_at_ != never; }
+
+  // For the copies of the cluster log.
+  control::StorageFacts facts() const;
+  // The node has lost its data directory, and this copy is the newest on its drives. Call it before check_marks.
+  void inherit(const control::CopyHeader& copy) { inherited_ = copy; }
+  DriveSalvage* salvage() { return salvage_ && !salvage_->has_ended() ? salvage_.get() : nullptr; }
 
  private:
   struct Space {
@@ -82,6 +90,9 @@ class Storage {
   void use_further_disks(Time now);
   void release_refused(const FurtherDisks::Entry& disk, Effects& fx);
   bool has_only_copies() const;
+  void trust_inherited(Effects& fx);
+  std::string begin_salvage(const std::string& path);
+  void tick_salvage(Time now, Effects& fx);
   bool can_do_without_a_disk(bool log_applied) const;
   bool note_lost_disks(bool log_applied, Effects& fx);
   void watch_space(std::span<const Disks::Info> disks, Effects& fx);
@@ -96,6 +107,10 @@ class Storage {
   FurtherDisks further_;
   DiskWatch watch_;  // of the data directory's
   std::unique_ptr<Disks> store_;
+  std::optional<control::CopyHeader> inherited_;
+  bool has_found_loss_ = false;            // of flushed writes, at this start
+  std::unique_ptr<DriveSalvage> salvage_;  // the last one
+  bool is_salvage_attached_ = false;
   std::string fatal_;
   std::map<std::uint8_t, Space> spaces_;  // by disk
   std::uint64_t keep_free_ = 0;

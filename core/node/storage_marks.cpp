@@ -11,6 +11,7 @@ static_assert(control::max_disk_records < cluster::JournalMarks::max_journals);
 void Storage::check_marks(Time now, Effects& fx) {
   if (marked_at_ != never) return;
   marked_at_ = now;
+  trust_inherited(fx);
   const auto recorded = state_.journal_marks.find(identity_.id());
   if (recorded == state_.journal_marks.end() || SD_BUG(ignore_journal_marks)) return;
   for (const Disks::Info& drive : store_->infos()) {

@@ -11,7 +11,7 @@ std::string encode_listing(const Listing& listing) {
   out.u64(listing.blind_through);
   out.u32(static_cast<std::uint32_t>(listing.objects.size()));
   for (const Listed& object : listing.objects) {
-    out.boolean(object.oid.is_data());
+    out.boolean(object.oid.original().is_data());
     out.u32(object.oid.index());
     out.u8(object.strip);
     out.u64(object.version.generation);
@@ -33,6 +33,7 @@ std::optional<Listing> decode_listing(std::string_view bytes, Oid from) {
     const bool data = in.boolean();
     const std::uint32_t index = in.u32();
     object.oid = data ? Oid::data(from.vid(), index) : Oid::index_object(from.vid(), index);
+    if (from.is_remains()) object.oid = object.oid.remains();
     object.strip = in.u8();
     object.version = {in.u64(), in.u64()};
     object.empty = in.boolean();

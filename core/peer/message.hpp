@@ -202,7 +202,15 @@ struct StripAt {
 inline constexpr std::uint8_t max_strips = 30;
 inline constexpr std::size_t max_have = 2 * limits::blocks_per_chunk;
 // Which machine of the asking node wants to know; comes back in the answer, which goes to that machine.
-enum class Asker : std::uint8_t { owner, member, collector, purge, scrub, stop };
+enum class Asker : std::uint8_t { owner, member, collector, purge, scrub, stop, salvage };  // the last is never sent
+
+void note_field(auto& note, auto& f) {
+  bool is_present = note.has_value();
+  f(is_present);
+  if constexpr (requires { note.reset(); }) note = is_present ? std::optional(note.value_or("")) : std::nullopt;
+  if (is_present) f.text(*note, limits::max_object_note);
+}
+
 // From coded_blocks_level on, a read of a strip's `blocks` with this `length` is answered with StoreDone::contents.
 inline constexpr std::uint32_t content_map_bytes = 2 * limits::blocks_per_object / 8;
 // An owner's (or a re-synchronising member's) request about one object, and its answer. `generation` fences: see
@@ -256,6 +264,9 @@ struct ObjectRequest {
     // From ranges_level on, by a collector to the owner. Reply: ok if no object of an earlier generation can still get
     // its index entry, else busy
     unnamed,
+    // From disasters_level on, to a replica: keep the copy as remains if `note` wants it. `version`: see
+    // disks::SetAside::Order::settle_to
+    set_aside,
   };
   std::uint64_t id = 0;
   Asker asker = Asker::owner;
@@ -284,19 +295,25 @@ struct ObjectRequest {
   bool incomplete = false;  // fetch_info
   // pull: the member's copy is damaged somewhere; write, of nothing: what the object held is lost, all of it
   bool damaged = false;
-  bool blocks = false;  // read: which blocks of the object are allocated, a bit for each, in place of what they hold
-  bool trims = false;   // write, zero: on behalf of a trim; see StoreCall::trims
+  bool blocks = false;   // read: which blocks of the object are allocated, a bit for each, in place of what they hold
+  bool trims = false;    // write, zero: on behalf of a trim; see StoreCall::trims
+  bool removes = false;  // set_aside: the original goes
+  // A LossNote. write, zero: it replaces the object's. pull: the copy gets it instead of the source's
+  std::optional<std::string> note;
   ShardIndex shard = 0;
   Payload payload;
 
-  bool is_for_gateway() const { return op >= Op::in_flight; }
+  bool is_for_gateway() const { return op >= Op::in_flight && op <= Op::unnamed; }
 
   static void fields(auto& m, auto& f) {
     f(m.id);
     f.choice(m.asker, Asker::stop);
     static_assert(listing_level == trim_level && reserve_level == trim_level);
     static_assert(ranges_level == retries_level);
-    f.choice(m.op, f.level >= retries_level ? Op::unnamed : f.level >= trim_level ? Op::in_flight : Op::settle);
+    f.choice(m.op, f.level >= disasters_level ? Op::set_aside
+                   : f.level >= retries_level ? Op::unnamed
+                   : f.level >= trim_level    ? Op::in_flight
+                                              : Op::settle);
     f(m.vid, m.generation, m.oid, m.version, m.previous, m.offset, m.length, m.source, m.origin);
     f(m.fua, m.incomplete, m.damaged, m.blocks, m.background);
     f(m.strip, m.delta, m.drop, m.settled, m.redundancy.data, m.redundancy.parity);
@@ -305,6 +322,8 @@ struct ObjectRequest {
     f.list(m.have, max_have);
     if (f.level >= reserve_level) f(m.keep_reserve);
     if (f.level >= trim_level) f(m.trims);
+    if (f.level >= disasters_level) f(m.removes);
+    if (f.level >= disasters_level) note_field(m.note, f);
     shard_field(m.shard, f);
     // Ranges are within one object; whoever handles the request may rely on it.
     f.demand(m.offset <= limits::object_size && m.length <= limits::object_size - m.offset);
@@ -355,6 +374,8 @@ struct ObjectReply {
   bool needs_room = false;    // this replica lacks objects that it has no space for
   bool journal_full = false;  // see StoreDone
   bool nearly_full = false;   // the rest of its space is kept for the writes of guests
+  bool only_remains = false;  // query: it has no copy, but has set one aside
+  std::string note;           // query, settle, fetch_info: see StoreDone::note
   ShardIndex shard = 0;
   ReceiptFlags receipts;
   Payload payload;
@@ -381,6 +402,8 @@ struct ObjectReply {
       f.choice(m.cause, f.level >= disasters_level ? Cause::drives_declared_lost : Cause::damage);
     if (f.level >= retries_level) f(m.receipts);
     if (f.level >= cancel_level) f(m.nearly_full);
+    if (f.level >= disasters_level) f(m.only_remains);
+    if (f.level >= disasters_level) f.text(m.note, limits::max_object_note);
     shard_field(m.shard, f);
   }
 };
@@ -414,7 +437,8 @@ struct GatewayRequest {
     layers,
     adopt,
     pages,
-    refill
+    refill,
+    losses
   };
   std::uint64_t id = 0;
   std::uint64_t oldest = 0;
@@ -441,7 +465,10 @@ struct GatewayRequest {
 
   static void fields(auto& m, auto& f) {
     f(m.id, m.oldest, m.origin, m.gateway);
-    f.choice(m.op, f.level >= repairs_level ? Op::refill : f.level >= layers_level ? Op::adopt : Op::blocks);
+    f.choice(m.op, f.level >= disasters_level ? Op::losses
+                   : f.level >= repairs_level ? Op::refill
+                   : f.level >= layers_level  ? Op::adopt
+                                              : Op::blocks);
     f(m.vid, m.created_index, m.owner_index, m.first_index, m.lock_index, m.offset, m.length, m.exclusive, m.fua,
       m.keep_allocated);
     if (f.level >= heirs_level) f(m.of_client);

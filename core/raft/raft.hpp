@@ -124,6 +124,7 @@ class Raft {
   Index last_index() const { return state_.last_index(); }
   Index durable_index() const { return state_.durable_index(); }
   Index snapshot_index() const { return state_.snapshot().index; }
+  const std::string& snapshot_data() const { return state_.snapshot().data; }
   std::size_t log_size() const { return state_.size(); }
   // The term of an entry in [snapshot_index(), last_index()].
   Term term_at(Index index) const { return state_.term_at(index); }

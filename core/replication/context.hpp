@@ -17,7 +17,9 @@
 #include "core/replication/attempt.hpp"
 #include "core/replication/baseline.hpp"
 #include "core/replication/coded_io.hpp"
+#include "core/replication/loss_recorder.hpp"
 #include "core/replication/member_set.hpp"
+#include "core/replication/note_change.hpp"
 #include "core/replication/shortfall.hpp"
 #include "core/replication/unflushed.hpp"
 
@@ -50,6 +52,9 @@ struct Op {
     removal,    // see volume/removals.hpp
     receipts,   // see receipts.hpp
     peer,       // ends when the object is peered, or with not_found
+    create,     // ends when the index names an object of the VDI's own
+    loss,       // see volume/loss_view.hpp
+    remains,    // see volume/remains_reader.hpp
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
   struct Cause {
@@ -68,6 +73,8 @@ struct Op {
       verify,
       removal,
       flush,  // see volume/flush_checks.hpp
+      note,   // peers the object for the operation `io`: see volume/loss_view.hpp
+      audit,  // `io` names the examination: see volume/loss_audit.hpp
     };
     Purpose purpose = Purpose::client;
     std::uint64_t io = 0;
@@ -116,7 +123,9 @@ struct Op {
   ActingSet waiting_for;  // members that have not answered
   // A write that waits for what strips hold.
   bool reads_old_data() const { return coded && coded->fragments.empty() && !coded->parts.empty(); }
-  std::unique_ptr<CodedIo> coded;  // of a read or write of an erasure-coded object that is under way, or is to be
+  std::unique_ptr<CodedIo> coded;      // of a read or write of an erasure-coded object that is under way, or is to be
+  std::unique_ptr<NoteChange> change;  // write, zero; usually null
+  std::optional<std::string> note;     // write, zero that is in flight: it replaces the object's note
 };
 
 // Whoever began operations is told of their ends.
@@ -239,6 +248,7 @@ struct Context {
   SlotTable<Op> ops;
   Baseline baseline;
   Shortfall shortfall;
+  LossRecorder recorder{state, vid};
   Unflushed unflushed;
   std::vector<NodeId> dirty;              // members that hold acknowledged writes which no flush covers yet, ordered
   std::vector<NodeId> full;               // members short of space, ordered

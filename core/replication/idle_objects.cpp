@@ -31,7 +31,7 @@ std::uint16_t IdleObjects::index_of(NodeId node) {
 }
 
 void IdleObjects::put(const Object& object) {
-  Page* page = object.ready && object.oid.is_data() ? page_for(object) : nullptr;
+  Page* page = object.ready && object.oid.is_data() && !object.note ? page_for(object) : nullptr;
   if (!page) return;
   SD_ASSERT(object.acting.size() <= object.redundancy.size(), "an object has no more replicas than its redundancy");
   const std::size_t slot = object.oid.index() % page_objects_;

@@ -21,7 +21,7 @@ class IdleObjects {
   // Keeps at most `max_pages` ranges of `page_objects` adjacent objects. Both are at least 1.
   IdleObjects(std::size_t max_pages, std::size_t page_objects) : max_pages_(max_pages), page_objects_(page_objects) {}
 
-  // The object must be forgettable. It is ignored unless it is a data object and ready.
+  // The object must be forgettable. It is ignored unless it is a data object, is ready and has no note.
   void put(const Object& object);
   // Removes the object from the table and returns it, ready. Null if it is not there.
   std::unique_ptr<Object> take(Oid oid, Redundancy redundancy);

@@ -6,6 +6,7 @@
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/peer/listing.hpp"
+#include "core/replication/doubt.hpp"
 
 namespace sd::replication {
 
@@ -13,14 +14,21 @@ namespace {
 constexpr std::uint64_t entries_per_step = 4096;
 }  // namespace
 
-IndexRebuild::IndexRebuild(const Context& context, Oid index_object)
+IndexRebuild::IndexRebuild(const Context& context, Oid index_object, std::optional<NodeId> older)
     : context_(context),
       next_(std::uint64_t{index_object.index()} * limits::index_entries_per_object),
       end_(std::min(next_ + limits::index_entries_per_object, context.state.find(context.vid)->objects())),
-      listed_end_(next_) {}
+      listed_end_(next_),
+      older_(older) {}
 
 ActingSet IndexRebuild::next_step() {
-  if (std::exchange(mapping_, false)) add(context_.vid, shared_pieces() & ~std::exchange(present_, 0));
+  if (std::exchange(mapping_, false)) add({IndexEntry::Kind::own, shared_pieces() & ~std::exchange(present_, 0)});
+  if (next_ < listed_end_ && older_.value_or(0) != 0 && older_begin_ == UINT64_MAX) {
+    reading_ = true;
+    older_begin_ = next_;
+    return {*older_};
+  }
+  reading_ = false;
   while (next_ < listed_end_ && !blocked_) {
     ActingSet holders;
     std::uint32_t strips = 0;
@@ -29,13 +37,15 @@ ActingSet IndexRebuild::next_step() {
         if (!member_set::contains(holders, copy.member)) holders.push_back(copy.member);
         strips |= 1u << copy.strip;
       }
-    if (std::popcount(strips) < context_.data_redundancy.data) {
-      add_unlisted();
+    if (const auto older = older_entry(); older && older->kind == IndexEntry::Kind::own) {
+      add(*older);
+    } else if (std::popcount(strips) < context_.data_redundancy.data) {
+      add_unlisted(older, strips != 0);
     } else if (needs_strip_maps()) {
       mapping_ = true;
       return holders;
     } else {
-      add(context_.vid, shared_pieces());  // the blocks that a copy holds hide the ancestors' by themselves
+      add_own(older);
     }
   }
   return blocked_ || next_ >= end_ ? ActingSet{} : begin_listing();
@@ -43,6 +53,7 @@ ActingSet IndexRebuild::next_step() {
 
 ActingSet IndexRebuild::begin_listing() {
   listed_.clear();
+  older_begin_ = UINT64_MAX;
   listed_end_ = std::min(end_, next_ + entries_per_step);
   ActingSet nodes;
   for (const auto& period : context_.placement.periods())
@@ -53,6 +64,13 @@ ActingSet IndexRebuild::begin_listing() {
 }
 
 peer::ObjectRequest IndexRebuild::request_for(NodeId node, std::uint64_t id) const {
+  if (reading_) {
+    const auto index = static_cast<std::uint32_t>(next_ / limits::index_entries_per_object);
+    auto read = context_.make(peer::ObjectRequest::Op::read, id, Oid::index_object(context_.vid, index));
+    read.offset = static_cast<std::uint32_t>(next_ % limits::index_entries_per_object * limits::index_entry_size);
+    read.length = static_cast<std::uint32_t>((listed_end_ - next_) * limits::index_entry_size);
+    return read;
+  }
   auto request = context_.make(mapping_ ? peer::ObjectRequest::Op::read : peer::ObjectRequest::Op::list, id, oid());
   request.blocks = mapping_;
   if (mapping_)
@@ -64,6 +82,10 @@ peer::ObjectRequest IndexRebuild::request_for(NodeId node, std::uint64_t id) con
 
 bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
   const Slice bytes = joined(reply.payload, context_.pool);
+  if (reading_) {
+    older_entries_ = reply.status == Status::ok ? bytes.text() : "";
+    return reply.status != Status::stale && reply.status != Status::busy && reply.status != Status::unavailable;
+  }
   if (mapping_) {
     if (reply.status == Status::ok) note_pieces(bytes.text());
     return reply.status == Status::ok || reply.status == Status::behind || reply.status == Status::not_found;
@@ -104,32 +126,55 @@ std::uint32_t IndexRebuild::shared_pieces() const {
   return static_cast<std::uint32_t>((std::uint64_t{2} << (bytes - 1) / limits::piece_size) - 1);
 }
 
+std::optional<IndexEntry> IndexRebuild::older_entry() const {
+  if (older_ == NodeId{0}) return IndexEntry{};
+  const std::size_t at = (next_ - older_begin_) * limits::index_entry_size;
+  if (!older_ || at + limits::index_entry_size > older_entries_.size()) return {};
+  Reader reader(std::string_view(older_entries_).substr(at));
+  const IndexEntry entry = IndexEntry::decode(reader, context_.vid);
+  return entry.kind == IndexEntry::Kind::foreign ? std::nullopt : std::optional(entry);
+}
+
+// The blocks that a copy holds hide the ancestors' by themselves.
+void IndexRebuild::add_own(const std::optional<IndexEntry>& older) {
+  add({IndexEntry::Kind::own, older && older->kind == IndexEntry::Kind::tombstone ? 0 : shared_pieces()});
+}
+
 // As peering would judge the replies that the lists stand for.
-void IndexRebuild::add_unlisted() {
+void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has_strips) {
   Question question;
   question.redundancy = context_.data_redundancy;
   question.periods = periods_of(context_.state, context_.placement, oid(), question.redundancy.size());
   question.acting = question.places = question.periods.back().acting;
   question.created_index = context_.state.find(context_.vid)->created_index;
   question.patience_over = context_.gives_up_unflushed();
+  question.declared_at = context_.state.declared_at;
   for (const auto& [node, answer] : unlisted_)
     if (std::ranges::any_of(question.periods, [&](const Period& p) { return member_set::contains(p.acting, node); }))
       question.answers.push_back(answer);
-  const Verdict::Outcome outcome = judge(question).outcome;
-  if (outcome == Verdict::Outcome::decided || SD_BUG(lost_is_unwritten))
-    add(0, 0);
-  else if (outcome == Verdict::Outcome::given_up)
-    add(0, limits::lost_entry);
-  else if (needs_strip_maps())
-    blocked_ = true;
-  else
-    add(context_.vid, shared_pieces());  // left to its own peering
+  const Verdict verdict = judge(question);
+  const bool decided = verdict.outcome == Verdict::Outcome::decided || SD_BUG(lost_is_unwritten);
+  const bool given_up = !decided && verdict.outcome == Verdict::Outcome::given_up;
+  if ((!decided && !given_up) || (has_strips && question.declared_at != 0)) {  // left to its own peering
+    blocked_ = !decided && !given_up && needs_strip_maps();
+    if (!blocked_) add_own(older);
+    return;
+  }
+  IndexEntry entry = older.value_or(
+      IndexEntry{given_up && !began_unwritten(question) ? IndexEntry::Kind::lost : IndexEntry::Kind::none});
+  if (question.declared_at != 0 && (given_up || verdict.doubted) && !SD_BUG(lost_is_unwritten)) {
+    const std::vector<NodeTag> awaited = awaited_for_winner(question, {}).always;
+    entry.awaited = awaited.empty() || entry.awaited != no_node ? unknown_node : awaited.front();
+  }
+  add(entry);
 }
 
-void IndexRebuild::add(Vid owner, std::uint32_t missing) {
+void IndexRebuild::add(IndexEntry entry) {
+  const bool shows_ancestors = entry.kind == IndexEntry::Kind::none ? shared_pieces() != 0 : entry.missing != 0;
+  entry.doubted = context_.state.declared_at != 0 && (shows_ancestors || entry.awaited != no_node);
+  if (entry.doubted) (entry.kind == IndexEntry::Kind::lost ? losses_.lost : losses_.older).add(oid().index());
   Writer writer(entries_);
-  writer.u32(owner);
-  writer.u32(missing);
+  entry.encode(writer, context_.vid);
   ++next_;
 }
 

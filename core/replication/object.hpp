@@ -71,14 +71,15 @@ struct Object {
   // good once a flush says so, and is settled then: never before, or after a loss of power too few strips of any one
   // version might be left.
   Version settled;
-  std::uint64_t settling = 0;    // the operation that tells them; 0: none
-  std::uint32_t reads = 0;       // sent
-  Time resent_at = 0;            // writes, to a member that lacked some
-  Time unreadable_until = 0;     // a read has just failed in spite of a repair
-  Time refused_since = never;    // a member has had no room for its writes, and none has ended
-  HeldWrites held;               // as of the last peering
-  bool held_dropped = false;     // by IdleObjects: only another peering can tell
-  bool records_dropped = false;  // likewise, open ones of `receipts`
+  std::uint64_t settling = 0;      // the operation that tells them; 0: none
+  std::uint32_t reads = 0;         // sent
+  Time resent_at = 0;              // writes, to a member that lacked some
+  Time unreadable_until = 0;       // a read has just failed in spite of a repair
+  Time refused_since = never;      // a member has had no room for its writes, and none has ended
+  HeldWrites held;                 // as of the last peering
+  bool held_dropped = false;       // by IdleObjects: only another peering can tell
+  bool records_dropped = false;    // likewise, open ones of `receipts`
+  std::unique_ptr<LossNote> note;  // null: it has none; see notes.hpp
 
   bool unpeered() const { return !ready && !peering; }
   // Nothing keeps it from being peered now.
@@ -104,7 +105,10 @@ struct Object {
   const ActingSet& readers() const { return ready ? acting : doubts.readable; }
 };
 
-inline bool is_whole_zero(const Op& op) { return op.kind == Op::Kind::zero && op.length == limits::object_size; }
+// It zeros all of the object, or only changes the note. No strip has to be read for that.
+inline bool is_whole_zero(const Op& op) {
+  return op.kind == Op::Kind::zero && (op.length == limits::object_size || op.length == 0);
+}
 // A map of blocks depends on every write.
 inline bool overlap(const Op& read, const Op& write) {
   return read.blocks || (write.offset < read.offset + read.length && read.offset < write.offset + write.length);

@@ -6,6 +6,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/replication/notes.hpp"
 #include "core/replication/write_floor.hpp"
 
 namespace sd::replication {
@@ -199,6 +200,8 @@ void ObjectLog::pump_ready(Object& object) {
     }
     if (object.writes.size() + object.preparing.size() >= context_.limits.writes_per_object) return;
     if (object.receipts.holds(context_, object, op)) return;
+    const std::optional<Status> by_note = notes::admit_write(context_, object, op);
+    if (!by_note) return;
     if (object.redundancy.coded() &&
         (writes_.too_much_unsettled(object) || writes_.waits_for_window(object, op) || conflicts(object, op)))
       return;
@@ -206,7 +209,9 @@ void ObjectLog::pump_ready(Object& object) {
     if (room == Room::Verdict::wait) return;
     object.waiting.pop_front();
     if (op.kind != Op::Kind::verify && answered_without_members(object, id, op)) continue;
-    if (room == Room::Verdict::refuse) {
+    if (*by_note != Status::ok) {
+      context_.finish(id, *by_note);
+    } else if (room == Room::Verdict::refuse) {
       context_.finish(id, Status::no_space);
     } else if (object.redundancy.coded()) {
       writes_.enter_window(object, op);
@@ -261,7 +266,8 @@ bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const
     context_.finish(id, Status::io_error);
     return true;
   }
-  if (op.kind != Op::Kind::zero || object.version != Version{} || op.cause.purpose == Op::Cause::Purpose::copy_up)
+  if (op.kind != Op::Kind::zero || object.version != Version{} || op.change ||
+      op.cause.purpose == Op::Cause::Purpose::copy_up)
     return false;
   context_.finish(id, Status::ok);
   return true;
@@ -429,6 +435,7 @@ void ObjectLog::act(Object& object, Peering::Next next) {
       return;
     case Peering::Next::Kind::reads_only:
       context_.owner.peered(object.oid);
+      notes::set(object, object.peering->note());
       postpone(object);
       pump_reads(object);
       return;
@@ -445,10 +452,11 @@ void ObjectLog::ready(Object& object) {
     if (object.settled < winner) writes_.settling().add(object.oid);
   }
   object.held = object.peering->held_writes();
+  notes::set(object, object.peering->note());
   object.receipts.inherit(context_, object.peering->records());
   object.held_dropped = object.records_dropped = false;
   object.has_surplus = object.peering->leaves_surplus();
-  if (object.peering->may_be_empty()) context_.owner.found_empty(object.oid);
+  if (object.peering->may_be_empty() && !object.note) context_.owner.found_empty(object.oid);
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
   end_peering(object);
   object.doubts = {};
@@ -470,7 +478,7 @@ void ObjectLog::ready(Object& object) {
     if (held && too_few) op.attempt = Attempt::any;
     if (held && !too_few)
       done.push_back(id);
-    else if (object.redundancy.coded() || too_few)
+    else if (object.redundancy.coded() || too_few || object.note || op.change || !again.empty())
       again.push_back(id);
     else
       writes_.start(object, id);
@@ -540,6 +548,14 @@ void ObjectLog::on_serving() {
     if (!object->waiting.empty() || !object->parked.empty()) oids.push_back(oid);
   for (const Oid oid : oids)
     if (Object* object = find(oid)) pump(*object);
+}
+
+void ObjectLog::on_recorded(Oid oid) {
+  Object* object = find(oid);
+  if (object && object->peering)
+    act(*object, object->peering->on_recorded());
+  else if (object)
+    pump(*object);
 }
 
 void ObjectLog::repeat_receipts(Object& object) {

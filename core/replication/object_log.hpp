@@ -70,6 +70,8 @@ class ObjectLog final : private Queues {
   void on_break() { earlier_ = {}; }
   // The node may serve again, or the floor on redundancy has changed.
   void on_serving();
+  // LossRecorder has woken the object.
+  void on_recorded(Oid oid);
   // Sends again what has not been answered, and begins what had to wait.
   void tick();
   void repeat_receipts(Object& object);

@@ -5,6 +5,7 @@
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/replication/notes.hpp"
 #include "core/replication/object.hpp"
 #include "core/replication/standby.hpp"
 #include "core/replication/superseded.hpp"
@@ -27,6 +28,7 @@ sd::replication::Answer answer_of(NodeId from, const Reply& reply) {
   const std::uint64_t blind_through = reply.blind_through | reply.chunks;  // the latter below lost_disk_level
   Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}, blind_through};
   answer.interrupted = reply.cause == Reply::Cause::interrupted;
+  answer.only_remains = reply.only_remains;
   answer.declared_lost = reply.cause == Reply::Cause::drives_declared_lost;
   answer.ruined =
       answer.declared_lost || reply.cause == Reply::Cause::damage || (blind_through & Reply::blind_by_damage) != 0;
@@ -68,6 +70,8 @@ Next Peering::on_reply(Op& op, NodeId from, Reply&& reply) {
     case Stage::rebuilding:
       if (rebuild_->on_reply(from, reply)) take(op.waiting_for, from);
       return op.waiting_for.empty() ? continue_rebuild() : Next{};
+    case Stage::recording: return {};
+    case Stage::setting_aside: return on_set_aside_reply(op, from, reply);
     case Stage::dropping:
     case Stage::settling: return on_settle_reply(op, from, reply);
     case Stage::pulling: return on_pull_reply(op, from, std::move(reply));
@@ -89,11 +93,13 @@ Request Peering::request_for(NodeId member) const {
   switch (stage_) {
     case Stage::querying: return query();
     case Stage::rebuilding: return rebuild_->request_for(member, op_);
+    case Stage::setting_aside: return set_aside_request();
     case Stage::dropping:
     case Stage::settling: return settling_request(member);
     case Stage::pulling: return pull_request(member);
     case Stage::excluding: return exclusion_request(member);
     case Stage::establishing: return establishing_write(member);
+    case Stage::recording:
     case Stage::securing:
     case Stage::flushing: break;
   }
@@ -162,6 +168,7 @@ Question Peering::question() const {
   question.self = context_.self;
   question.created_index = context_.state.find(context_.vid)->created_index;
   question.patience_over = context_.gives_up_unflushed();
+  question.declared_at = context_.state.declared_at;
   return question;
 }
 
@@ -179,7 +186,9 @@ Next Peering::decide() {
     case Verdict::Outcome::waits_for_members:
       SD_SOMETIMES(true, peering_waits_for_members);
       return wait_for_members(": waiting for nodes that may hold newer data");
-    case Verdict::Outcome::given_up: return object_.oid.is_data() ? lose() : rebuild_index();
+    case Verdict::Outcome::given_up:
+      if (asked.declared_at != 0) return note_lost(asked);
+      return object_.oid.is_data() ? lose() : rebuild_index();
     case Verdict::Outcome::decided: break;
   }
   final_ = verdict.final && !superseded && !object_.doubts.outranked;
@@ -201,6 +210,13 @@ Next Peering::decide() {
   laggards_ = verdict.laggards;
   holders_ = verdict.holders;
   strips_ = verdict.strips;
+  if (context_.state.level < disasters_level) return make_equal();
+  adopt_note(verdict);
+  if (verdict.doubted && !SD_BUG(older_data_is_silent)) doubt_winner(asked);
+  return begin_loss();
+}
+
+Next Peering::make_equal() {
   if (!object_.redundancy.coded() || winner_ == Version{} || (final_ && laggards_.empty() && agreed()))
     return pull_or_establish();
   return settle(Stage::dropping);
@@ -216,7 +232,7 @@ Next Peering::lose() {
   }
   context_.notice("object " + to_string(object_.oid) +
                   ": every copy was on nodes that were declared lost; reads fail until the data is rewritten");
-  lost_ = !SD_BUG(lost_is_unwritten);
+  is_lost_ = !SD_BUG(lost_is_unwritten);
   return establish();
 }
 
@@ -227,7 +243,8 @@ Next Peering::lose() {
 Next Peering::rebuild_index() {
   if (context_.state.level >= lost_entries_level) {
     stage_ = Stage::rebuilding;
-    rebuild_ = std::make_unique<IndexRebuild>(context_, object_.oid);
+    rebuild_ = std::make_unique<IndexRebuild>(context_, object_.oid,
+                                              is_lost_ || !is_note_new_ ? std::nullopt : std::optional(source_));
     return continue_rebuild();
   }
   const cluster::Vdi& vdi = *context_.state.find(context_.vid);
@@ -251,12 +268,16 @@ Next Peering::continue_rebuild() {
     return {};
   }
   if (rebuild_->is_blocked()) return wait_for_members(": waiting for nodes that may hold newer data");
+  if (!rebuild_->entries().empty()) contents_.push_back(context_.pool.copy_of(rebuild_->entries()));
+  if (is_note_new_) {
+    to_record_ = rebuild_->losses();
+    return record();
+  }
   const cluster::Vdi& vdi = *context_.state.find(context_.vid);
   context_.notice(
       "object " + to_string(object_.oid) +
       ": every copy was on nodes that were declared lost; this index is rebuilt from the remaining objects" +
       (vdi.parent == 0 ? "" : ". Ranges of VDI '" + vdi.full_name() + "' that held zeros may show a snapshot's data"));
-  if (!rebuild_->entries().empty()) contents_.push_back(context_.pool.copy_of(rebuild_->entries()));
   return establish();
 }
 
@@ -362,6 +383,8 @@ Request Peering::settling_request(NodeId member) const {
 Next Peering::on_settle_reply(Op& op, NodeId from, const Reply& reply) {
   if (reply.status == Status::stale) return {};
   if (reply.status != Status::ok) return {Next::Kind::again};
+  // The query told the note of a version that may have been dropped since.
+  if (stage_ == Stage::settling && !is_note_new_) note_ = LossNote::decode(reply.note);
   take(op.waiting_for, from);
   if (!op.waiting_for.empty()) return {};
   if (stage_ == Stage::dropping && !SD_BUG(settle_before_flush)) return settle(Stage::settling);
@@ -402,6 +425,7 @@ Request Peering::pull_request(NodeId member) const {
   }
   request.damaged = contains(object_.damaged, member);
   request.background = background_;
+  if (is_note_new_) request.note = note_.encode();
   // An index is small, and no data can be found without it.
   request.keep_reserve = may_exclude_ && object_.oid.is_data() && !contains(urged_, member);
   return request;
@@ -513,7 +537,8 @@ Request Peering::establishing_write(NodeId member) const {
   Request request = context_.make(Request::Op::write, op_, object_.oid);
   request.version = established_version();
   request.previous = winner_;
-  request.damaged = lost_;
+  request.damaged = is_lost_ && !is_note_new_;
+  if (is_note_new_) request.note = note_.encode();
   request.payload = contents_;
   request.length = static_cast<std::uint32_t>(total_size(contents_));
   request.strip = strip_for(member);

@@ -12,6 +12,8 @@
 // that was away may hold a history of its own with a version above the winner's, which must not win later over what was
 // seen.
 //
+// After a declared loss, the stages of peering_loss.cpp follow the verdict.
+//
 // A replica that has no space for its copy is *excluded*: it durably marks what it holds as incomplete and leaves
 // Object::acting, and the others serve reads and writes. The object stays in the shortfall (shortfall.hpp) until a
 // later attempt has made the copy and flushed it. That attempt, or any other that finds the object redundant, also
@@ -56,6 +58,8 @@ class Peering {
   bool stalled() const;
   // A client wants an object that recovery is copying at its leisure.
   void hurry();
+  // LossRecorder has woken the object.
+  Next on_recorded();
 
   std::uint64_t op() const { return op_; }
   // What the members were made equal to, or the version that this was given.
@@ -70,11 +74,14 @@ class Peering {
   HeldWrites held_writes() const;
   std::span<const Origin> records() const;                 // of the winner, oldest first
   bool leaves_surplus() const { return leaves_surplus_; }  // see Object::has_surplus
+  const LossNote& note() const { return note_; }
 
  private:
   enum class Stage : std::uint8_t {
     querying,
     rebuilding,
+    recording,
+    setting_aside,
     dropping,
     settling,
     pulling,
@@ -98,6 +105,7 @@ class Peering {
   peer::ObjectRequest query() const;
   Question question() const;
   Next decide();
+  Next make_equal();
   Next wait_for_members(const char* why);
   Next settle(Stage stage);
   peer::ObjectRequest settling_request(NodeId member) const;
@@ -106,6 +114,16 @@ class Peering {
   Next rebuild_index();
   Next continue_rebuild();
   Next fail_lost();
+
+  void adopt_note(const Verdict& verdict);
+  Blocks own_blocks() const;
+  void doubt_winner(const Question& asked);
+  Next note_lost(const Question& asked);
+  Next begin_loss();
+  Next record();
+  Next set_aside();
+  peer::ObjectRequest set_aside_request() const;
+  Next on_set_aside_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
   void keep_one_back();
   Next on_pulled();
   Next pull_or_establish();
@@ -144,12 +162,17 @@ class Peering {
   Version adopted_;
   bool final_ = false;  // the decision need not be written down
   bool blank_ = false, may_be_empty_ = false;
-  bool lost_ = false;  // the object was written, and nobody has it any more
-  Payload contents_;   // of an index that is made anew
+  bool is_lost_ = false;  // the object was written, and cannot be made from the replies
+  Payload contents_;      // of an index that is made anew
   std::unique_ptr<IndexRebuild> rebuild_;
   ActingSet laggards_;
   ActingSet holders_;                 // of strips
   std::vector<std::uint8_t> strips_;  // of object.acting
+  // Of a loss:
+  LossNote note_;
+  bool is_note_new_ = false;  // it is not established yet
+  cluster::LossRanges to_record_;
+  std::uint64_t recording_since_ = 0;  // log index
   // Of pulling:
   NodeId source_ = 0;
   NodeId kept_back_ = 0;     // copies the winner after the other laggards

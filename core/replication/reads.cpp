@@ -5,6 +5,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/replication/notes.hpp"
 
 namespace sd::replication {
 
@@ -36,6 +37,14 @@ std::unique_ptr<CodedIo> Reads::plan(const Object& object, Op& op, bool empty) c
 void Reads::start(Object& object, std::uint64_t id) {
   Op& op = *context_.ops.find(id);
   op.round = object.round;
+  if (notes::fails_read(object, op)) {
+    const cluster::LossRecord* record = context_.recorder.record();
+    if (!record || !record->ranges.has_declared(object.oid.index()))
+      context_.recorder.suspect(object.oid.index(), object.oid.index());
+    context_.note_unreadable(object.oid);
+    context_.finish(id, Status::damaged);
+    return;
+  }
   if (object.redundancy.coded()) {
     if (!object.ready) op.coded = plan(object, op, false);
     if (!op.coded) {
@@ -85,6 +94,9 @@ void Reads::read_failed(Object& object, std::uint64_t id, Op& op) {
   }
   const bool damaged = op.failures.bad_copy && !op.failures.not_damage;
   if (damaged) context_.note_unreadable(object.oid);
+  const bool is_known = !op.blocks && (notes::of(object).damaged & blocks_touched(op.offset, op.length)).any();
+  if (damaged && object.oid.is_data() && !is_known && op.cause.purpose != Op::Cause::Purpose::audit)
+    context_.recorder.suspect(object.oid.index(), object.oid.index());
   const bool lost = damaged && object.oid.is_data() && !op.blocks;
   context_.finish(id, lost && context_.state.level >= lost_entries_level ? Status::damaged : Status::io_error);
 }
@@ -174,6 +186,7 @@ void Reads::on_read_data(std::uint64_t id, Op& op, Payload&& payload) {
     for (const NodeId member : op.failures.tried) ask_to_repair(object, member, op);
     context_.notice("object " + to_string(object.oid) + ": repairing damaged blocks from another copy");
   }
+  if (op.blocks && object.note && object.oid.is_data()) payload = notes::complete_block_maps(context_, object, payload);
   context_.finish(id, Status::ok, std::move(payload));
 }
 

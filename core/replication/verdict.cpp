@@ -7,6 +7,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/replication/doubt.hpp"
 #include "core/replication/member_set.hpp"
 
 namespace sd::replication {
@@ -304,7 +305,10 @@ Verdict judge(const Question& q) {
     return verdict;
   }
   const auto given_up = [&](const Period& period) { return too_many_given_up(period, q); };
-  if (verdict.winner == Version{} && std::ranges::any_of(q.periods, given_up)) {
+  verdict.doubted = is_in_doubt(q, verdict.winner);
+  const bool is_witnessed = q.declared_at != 0 && !verdict.doubted;
+  if ((verdict.winner == Version{} && !is_witnessed && std::ranges::any_of(q.periods, given_up)) ||
+      (coded && may_drop_flushed(q, verdict.winner))) {
     verdict.outcome = Verdict::Outcome::given_up;
     return verdict;
   }

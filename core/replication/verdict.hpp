@@ -59,6 +59,7 @@ struct Answer {
   bool interrupted = false;         // incomplete, and not excluded since it was complete at `version`
   bool ruined = false;              // incomplete, and damage hides what it was
   bool declared_lost = false;       // ruined, because it may have been on a drive that was declared lost
+  bool only_remains = false;        // as in peer::ObjectReply
 
   bool can_be_at(Version wanted) const;
   bool is_blind(const Period& period) const { return period.log_index <= blind_through; }
@@ -75,6 +76,7 @@ struct Question {
   Redundancy redundancy;            // of the object
   std::uint64_t created_index = 0;  // of the disk: what was over before does not matter
   bool patience_over = false;       // members that are away are not waited for any more
+  std::uint64_t declared_at = 0;    // of the cluster state; 0: losses are not recorded
 };
 
 struct Verdict {
@@ -100,6 +102,7 @@ struct Verdict {
   // a member will not be made equal. Once the members that hold the winner are gone or have restarted, what it lacks
   // would look like a write that was acknowledged to nobody.
   bool final = false;
+  bool doubted = false;  // the winner may lack flushed writes: see doubt.hpp
 
   friend bool operator==(const Verdict&, const Verdict&) = default;
 };

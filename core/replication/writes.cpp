@@ -5,6 +5,7 @@
 #include "core/base/random.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/ec/geometry.hpp"
+#include "core/replication/notes.hpp"
 
 namespace sd::replication {
 
@@ -30,6 +31,7 @@ void Writes::start(Object& object, std::uint64_t id) {
   Op& op = *context_.ops.find(id);
   if (op.coded && op.coded->fragments.empty() && needs_fragments(object, op))
     coded::make_fragments(context_, object, op);
+  notes::on_write(context_, object, op);
   op.previous = object.version;
   op.version = {Version::generation_of(context_.generation, object.round), object.version.sequence + 1};
   object.round_used = true;
@@ -63,6 +65,7 @@ void Writes::send(const Object& object, std::uint64_t id, const Op& op, NodeId m
   request.origin = op.origin;
   request.trims = op.trims;
   request.fua = op.fua;
+  request.note = op.note;
   if (object.redundancy.coded())
     fill_fragment(object, op, member, request);
   else

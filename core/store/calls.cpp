@@ -109,9 +109,10 @@ void StoreCalls::put_chunk(Time now, std::uint64_t ticket, ObjectKey key, std::u
 }
 
 void StoreCalls::end_sync(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version base,
-                          StoreEffects& effects, RecentWrites recent) {
+                          StoreEffects& effects, RecentWrites recent, std::string note) {
   StoreCall made{Kind::end_sync, ticket, key, version, base};
   made.recent = std::move(recent);
+  made.note = std::move(note);
   call(now, std::move(made), effects);
 }
 

@@ -159,6 +159,7 @@ void Changes::absorb(Object& o, const journal::Record& record, std::uint64_t seq
     case Kind::repair: put_blocks(o, record.first, crcs, slices[0]); break;
     case Kind::lose: absorb_lost(o, record, slices[0]); break;
     case Kind::end_sync: absorb_end_of_copy(o, slices[0]); break;
+    case Kind::note: o.meta.note = journal::decode_note(slices[0]); break;
     case Kind::settle:
     case Kind::drop:
     case Kind::remove: break;
@@ -174,6 +175,8 @@ void Changes::absorb_settle(Object& o, const journal::Record& record) {
     for (const PendingPart& part : update.parts) {
       if (part.record.kind == Kind::write)
         absorb_write(o, part.record, part.crcs, part.slices);
+      else if (part.record.kind == Kind::note)
+        o.meta.note = journal::decode_note(part.slices[0]);
       else
         absorb_zero(o, part.record);
       context_.layout->changed(o, part.record);

@@ -51,7 +51,7 @@ std::uint64_t link_of(std::uint64_t salt, std::uint32_t crc) { return salt * 0x9
 bool shape_is_sane(const Record& r) {
   constexpr std::uint32_t per_chunk = limits::blocks_per_chunk;
   if (std::uint32_t{r.first} + r.count > limits::blocks_per_object) return false;
-  if (r.pending && (r.creates || (r.kind != Kind::write && r.kind != Kind::zero))) return false;
+  if (r.pending && (r.creates || (r.kind != Kind::write && r.kind != Kind::zero && r.kind != Kind::note))) return false;
   if (r.direct)
     return r.may_be_direct() && r.crc_count > 0 &&
            (r.kind == Kind::write || (r.count == per_chunk && r.first % per_chunk == 0));
@@ -69,6 +69,7 @@ bool shape_is_sane(const Record& r) {
     case Kind::settle: return r.crc_count == 0 && r.count == 0 && r.mask <= 1;
     case Kind::drop: return r.crc_count == 0 && r.count == 0 && r.mask == 0;
     case Kind::place: return r.crc_count == 1 && r.count > 0;
+    case Kind::note: return r.crc_count == 1 && r.count == 0 && !r.creates;
   }
   return false;
 }
@@ -146,6 +147,15 @@ bool has_other_version(std::span<const std::byte> bytes) {
   return false;
 }
 
+Slice encode_note(const std::string& note, BufferPool& pool) {
+  std::string text;
+  Writer(text).string(note);
+  text.resize(limits::block_size);
+  return pool.copy_of(text);
+}
+
+std::string decode_note(const Slice& payload) { return Reader(payload.bytes()).string(limits::max_object_note); }
+
 std::uint32_t header_bytes_for(std::size_t records, std::size_t crcs) {
   const std::size_t size = fixed_bytes + records * record_bytes + crcs * 4;
   return static_cast<std::uint32_t>((size + limits::block_size - 1) / limits::block_size * limits::block_size);
@@ -215,7 +225,7 @@ bool decode_header(std::span<const std::byte> bytes, const Header& header, Batch
   for (std::uint32_t i = 0; i < header.record_count; ++i) {
     Record record;
     const std::uint8_t kind = r.u8();
-    if (kind > static_cast<std::uint8_t>(Kind::place)) return false;
+    if (kind > static_cast<std::uint8_t>(Kind::note)) return false;
     record.kind = static_cast<Kind>(kind);
     const std::uint8_t flags = r.u8();
     if (flags > (flag_creates | flag_pending | flag_direct)) return false;

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "core/base/ids.hpp"
@@ -86,6 +87,8 @@ enum class Kind : std::uint8_t {
   // blocks [first, first + count) have their data in the object's file already: the payload, one block, lists their
   // checksums. See fresh_writes.hpp.
   place,
+  // the last record of an update that replaces the object's note: the payload, one block, has it. From disasters_level on
+  note,
 };
 
 // The `count` objects with the numbers behind this one's, of the same strip.
@@ -98,7 +101,7 @@ struct Followers {
 struct Record {
   Kind kind{};
   bool creates = false;     // the object did not exist: forget what older metadata say
-  bool pending = false;     // write, zero: has no effect before a settle of its version
+  bool pending = false;     // write, zero, note: has no effect before a settle of its version
   std::uint16_t first = 0;  // blocks
   std::uint16_t count = 0;
   std::uint16_t mask = 0;
@@ -166,6 +169,10 @@ struct Batch {
     payload_bytes = 0;
   }
 };
+
+// The payload of a record of Kind::note.
+Slice encode_note(const std::string& note, BufferPool& pool);
+std::string decode_note(const Slice& payload);
 
 // Bytes of the header of a batch of this shape: a multiple of 4096.
 std::uint32_t header_bytes_for(std::size_t records, std::size_t crcs);

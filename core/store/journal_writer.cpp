@@ -170,6 +170,7 @@ void JournalWriter::answer(Ack&& ack) {
   if (!ack.told) return;
   context_.fx->done.back().recent = std::move(ack.told->recent);
   context_.fx->done.back().pending = std::move(ack.told->pending);
+  context_.fx->done.back().note = std::move(ack.told->note);
 }
 
 void JournalWriter::wait(std::uint64_t sequence, Ack&& ack) {

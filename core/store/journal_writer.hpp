@@ -30,6 +30,7 @@ using JournalPoint = journal::Point;
 struct Told {
   RecentWrites recent;
   std::vector<PendingVersion> pending;
+  std::string note;
 };
 
 class JournalWriter {

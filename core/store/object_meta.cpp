@@ -17,6 +17,9 @@ constexpr std::uint8_t flag_incomplete = 1;
 constexpr std::uint8_t flag_torn = 2;
 constexpr std::uint8_t flag_lossy = 4;
 constexpr std::uint8_t flag_interrupted = 8;
+constexpr std::uint8_t flag_noted = 16;  // the slot ends with the note
+// To make room for the note, all chunks that have a version share the newest. Copying more chunks does no harm.
+constexpr std::uint8_t flag_one_chunk_version = 32;
 constexpr unsigned strip_shift = 24;   // above the flags: which strip of the object this is
 constexpr std::size_t crc_offset = 8;  // after the magic; covers all that follows it
 
@@ -24,6 +27,29 @@ constexpr std::size_t encoded_bytes = 8 + 4 + 4 + 4 * 8 + 2 * 16 + limits::block
                                       limits::blocks_per_object * 4 + limits::chunks_per_object * 16 + 2 * 2 +
                                       (max_recent + max_forgotten) * 16;
 static_assert(encoded_bytes <= meta_slot_bytes);
+static_assert(encoded_bytes - limits::chunks_per_object * 16 + 8 + 16 + 4 + limits::max_object_note <= meta_slot_bytes);
+
+bool needs_one_chunk_version(const ObjectMeta& meta) {
+  const std::size_t unused_origins =
+      max_recent + max_forgotten - meta.recent.last.size() - meta.recent.forgotten.size();
+  return encoded_bytes - unused_origins * 16 + 4 + meta.note.size() > meta_slot_bytes;
+}
+
+void put_one_chunk_version(Writer& w, const ObjectMeta& meta) {
+  std::uint64_t chunks = 0;
+  for (std::uint32_t c = 0; c < limits::chunks_per_object; ++c)
+    if (meta.chunk_version[c] != Version{}) chunks |= 1ull << c;
+  w.u64(chunks);
+  put(w, std::ranges::max(meta.chunk_version));
+}
+
+void get_one_chunk_version(Reader& r, ObjectMeta& meta) {
+  const std::uint64_t chunks = r.u64();
+  Version newest;
+  get(r, newest);
+  for (std::uint32_t c = 0; c < limits::chunks_per_object; ++c)
+    meta.chunk_version[c] = (chunks >> c & 1) != 0 ? newest : Version{};
+}
 
 // The bits of [first, first + count) that lie in word w.
 std::uint64_t mask_in_word(std::uint32_t w, std::uint32_t first, std::uint32_t end) {
@@ -102,8 +128,10 @@ void encode_meta_slot(ObjectKey key, const MetaSlot& slot, const ObjectMeta& met
   Writer w(text);
   w.u64(slot_magic);
   w.u32(0);  // the checksum's place
+  const bool one_chunk_version = needs_one_chunk_version(meta);
   w.u32((meta.incomplete ? flag_incomplete : 0u) | (meta.torn ? flag_torn : 0u) | (meta.lossy ? flag_lossy : 0u) |
-        (meta.interrupted ? flag_interrupted : 0u) | std::uint32_t{key.strip} << strip_shift);
+        (meta.interrupted ? flag_interrupted : 0u) | (meta.note.empty() ? 0u : flag_noted) |
+        (one_chunk_version ? flag_one_chunk_version : 0u) | std::uint32_t{key.strip} << strip_shift);
   w.u64(key.oid.value);
   w.u64(slot.sequence);
   w.u64(slot.journal_id);
@@ -112,9 +140,13 @@ void encode_meta_slot(ObjectKey key, const MetaSlot& slot, const ObjectMeta& met
   put(w, meta.base);
   w.each(meta.allocated);
   w.each(meta.block_crc);
-  for (FieldWriter fields(w, first_level); const auto& v : meta.chunk_version) fields(v);
+  if (one_chunk_version)
+    put_one_chunk_version(w, meta);
+  else
+    for (FieldWriter fields(w, first_level); const auto& v : meta.chunk_version) fields(v);
   put_origins(w, meta.recent.last);
   put_origins(w, meta.recent.forgotten);
+  if (!meta.note.empty()) w.string(meta.note);
   std::memcpy(out.data(), text.data(), text.size());
   std::memset(out.data() + text.size(), 0, out.size() - text.size());
   const std::uint32_t crc = crc32c(out.subspan(crc_offset + 4));
@@ -131,7 +163,7 @@ std::optional<MetaSlot> decode_meta_slot(std::span<const std::byte> bytes, Objec
   const std::uint32_t flags_and_strip = r.u32();
   if (flags_and_strip >> strip_shift != key.strip) return {};
   const std::uint32_t flags = flags_and_strip & ((1u << strip_shift) - 1);
-  if (flags > (flag_incomplete | flag_torn | flag_lossy | flag_interrupted)) return {};
+  if (flags >= 2 * flag_one_chunk_version) return {};
   if (r.u64() != key.oid.value) return {};
   MetaSlot slot;
   slot.sequence = r.u64();
@@ -145,9 +177,13 @@ std::optional<MetaSlot> decode_meta_slot(std::span<const std::byte> bytes, Objec
   get(r, meta.base);
   r.each(meta.allocated);
   r.each(meta.block_crc);
-  for (auto& v : meta.chunk_version) get(r, v);
+  if ((flags & flag_one_chunk_version) != 0)
+    get_one_chunk_version(r, meta);
+  else
+    for (auto& v : meta.chunk_version) get(r, v);
   get_origins(r, meta.recent.last, max_recent);
   get_origins(r, meta.recent.forgotten, max_forgotten);
+  meta.note = (flags & flag_noted) != 0 ? r.string(limits::max_object_note) : "";
   if (r.failed()) return {};
   return slot;
 }

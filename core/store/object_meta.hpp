@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "core/base/ids.hpp"
 #include "core/base/limits.hpp"
@@ -32,6 +33,7 @@ struct ObjectMeta {
   std::array<std::uint32_t, limits::blocks_per_object> block_crc{};
   std::array<Version, limits::chunks_per_object> chunk_version{};  // of the last change of each chunk
   RecentWrites recent;                                             // whose writes it contains
+  std::string note;                                                // see StoreCall::note
 
   bool is_allocated(std::uint32_t block) const { return (allocated[block / 64] >> (block % 64) & 1) != 0; }
   bool any_allocated(std::uint32_t first, std::uint32_t count) const;

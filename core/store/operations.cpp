@@ -28,6 +28,9 @@ journal::Record record_of(journal::Kind kind, const Op& op) {
   return record;
 }
 
+// Of an update: the records, and the blocks of payload, that its note adds.
+std::size_t note_records(const Op& op) { return op.note && op.kind != OpKind::end_sync ? 1 : 0; }
+
 // The blocks of a write's range, and those of which it brings a part only.
 struct Range {
   std::uint32_t first = 0;
@@ -188,19 +191,38 @@ Executed Operations::acknowledge(const Object& o, const Op& op) {
   return Executed::done;
 }
 
+// All other records of the update are in the pending batch.
+Executed Operations::conclude(Object& o, const Op& op) {
+  if (op.note) {
+    journal::Record record = record_of(journal::Kind::note, op);
+    record.pending = op.kind == OpKind::prepare;
+    const Slice note = journal::encode_note(*op.note, context_.pool);
+    emit(o, record, {&note, 1});
+  }
+  return acknowledge(o, op);
+}
+
+Executed Operations::acknowledge_settled(const Object& o, const Op& op) {
+  std::string note = newest_note(o);
+  if (note.empty()) return acknowledge(o, op);
+  journal_.tell(o.last_sequence, op.ticket, info_of(o), {{}, {}, std::move(note)});
+  return Executed::done;
+}
+
 bool Operations::admit(const Object& o, const Op& op, std::size_t records, std::size_t blocks) {
   if (others_came_first() || !admit_bytes(blocks) || !admit_to_layout(o, op, blocks)) return false;
   if (!o.dirty && changes_.dirty_objects() >= context_.options.max_dirty_objects) {
     write_back_.want_checkpoint();
     return false;
   }
-  return admit_to_journal(records, blocks, pending_.carry_bytes());
+  return admit_to_journal(records + note_records(op), blocks + note_records(op), pending_.carry_bytes());
 }
 
 // An update that will be pending changes nothing that a checkpoint would have to write.
 bool Operations::admit_pending(const Object& o, const Op& op, std::size_t records, std::size_t blocks) {
-  return !others_came_first() && admit_bytes(blocks) && admit_to_layout(o, op, blocks) &&
-         admit_to_journal(records, blocks, pending_.carry_bytes(records, blocks));
+  const std::size_t all_records = records + note_records(op), all_blocks = blocks + note_records(op);
+  return !others_came_first() && admit_bytes(all_blocks) && admit_to_layout(o, op, blocks) &&
+         admit_to_journal(all_records, all_blocks, pending_.carry_bytes(all_records, all_blocks));
 }
 
 bool Operations::others_came_first() const { return !blocked_.empty() && !running_blocked_; }
@@ -234,7 +256,7 @@ bool Operations::is_short_of_space() const {
 
 // A trim frees space in the end, but may need an index block or a copy of the data beside it first.
 bool Operations::has_space_for_trim(const Op& op) const {
-  const std::uint64_t kept = context_.options.reserve_bytes / (op.key.oid.is_data() ? 2 : 16);
+  const std::uint64_t kept = context_.options.reserve_bytes / (op.key.oid.original().is_data() ? 2 : 16);
   return op.trims && !write_back_.disk_full() && space_left() >= kept;
 }
 
@@ -274,7 +296,7 @@ Executed Operations::execute(Object& o, Op& op) {
         context_.finish(op.ticket, Status::ok, info_of(o));
         context_.fx->done.back().recent = o.meta.recent;
       } else {
-        Told told{o.meta.recent, {}};
+        Told told{o.meta.recent, {}, newest_note(o)};
         for (const PendingUpdate& update : o.pending) told.pending.push_back({update.version, update.origin});
         journal_.tell(o.last_sequence, op.ticket, info_of(o), std::move(told));
       }
@@ -311,6 +333,7 @@ void Operations::answer_chunks_since(const Object& o, const Op& op) {
   for (std::uint32_t c = 0; c < limits::chunks_per_object; ++c)
     if (o.meta.chunk_version[c] > op.version) context_.fx->done.back().chunks |= 1ull << c;
   context_.fx->done.back().recent = o.meta.recent;
+  context_.fx->done.back().note = o.meta.note;
 }
 
 Executed Operations::execute_read(Object& o, const Op& op) {
@@ -412,7 +435,7 @@ Executed Operations::execute_write(Object& o, Op& op) {
   const std::uint32_t count = range.end - range.first;
   if (o.placing.step == Placing::Step::written) return finish_fresh_write(o, op);
   if (refuse_for_space(o, range.first, count) && !has_space_for_trim(op)) return refuse(o, op, Status::no_space);
-  if (fresh_writes_.may_write(o, op)) {
+  if (!op.note && fresh_writes_.may_write(o, op)) {
     fresh_writes_.write(o, op, queued_ > (o.queue.empty() ? 0u : 1u));  // `op` may be in the queue itself
     return Executed::waiting;
   }
@@ -430,7 +453,7 @@ Executed Operations::execute_write(Object& o, Op& op) {
   const bool whole_pages = range.edges.empty() && reinterpret_cast<std::uintptr_t>(op.data.data()) % block_size == 0;
   o.current_uncached = op.uncached && whole_pages && (o.current_uncached || o.current.empty());
   emit(o, record, result(o, op, range.edges));
-  return acknowledge(o, op);
+  return conclude(o, op);
 }
 
 // The data are in the object's file.
@@ -481,7 +504,7 @@ Executed Operations::execute_zero(Object& o, Op& op) {
     record.first = static_cast<std::uint16_t>(block);
     emit(o, record, {&whole, frees ? 0u : 1u});
   }
-  return acknowledge(o, op);
+  return conclude(o, op);
 }
 
 // --- pending updates
@@ -502,7 +525,9 @@ bool Operations::fetch_newest(Object& o, std::span<const std::uint32_t> blocks) 
 }
 
 // ok, or why so much more may not be pending.
-Status Operations::refuse_pending(const Object& o, std::size_t records, std::size_t blocks) const {
+Status Operations::refuse_pending(const Object& o, const Op& op, std::size_t records, std::size_t blocks) const {
+  records += note_records(op);
+  blocks += note_records(op);
   const PendingUpdates nothing(context_);
   if (!nothing.has_room(records, blocks) || !journal_.can_carry(nothing.carry_bytes(records, blocks)))
     return Status::invalid;
@@ -532,7 +557,7 @@ Executed Operations::execute_prepare(Object& o, Op& op) {
 
   const Range range = range_of(op);
   const std::uint32_t count = range.end - range.first;
-  if (const Status status = refuse_pending(o, 1, count); status != Status::ok) return refuse_prepare(o, op, status);
+  if (const Status status = refuse_pending(o, op, 1, count); status != Status::ok) return refuse_prepare(o, op, status);
   bool allocated = true;
   for (std::uint32_t b = range.first; b < range.end && allocated; ++b) allocated = newest_is_allocated(o, b);
   if (!allocated && is_short_of_space()) return refuse(o, op, Status::no_space);
@@ -557,14 +582,14 @@ Executed Operations::execute_prepare(Object& o, Op& op) {
       change_block(o, op, b, sum.mutable_data() + std::size_t{b - range.first} * block_size);
     emit_pending(o, record, {&sum, count > 0 ? 1u : 0u});
   }
-  return acknowledge(o, op);
+  return conclude(o, op);
 }
 
 Executed Operations::execute_prepare_zero(Object& o, Op& op) {
   ZeroRange range = zero_range_of(op);
   drop_edges(range, [&](std::uint32_t block) { return newest_is_allocated(o, block); });
   const std::size_t edges = range.edges.size();
-  if (const Status status = refuse_pending(o, 1 + edges, edges); status != Status::ok)
+  if (const Status status = refuse_pending(o, op, 1 + edges, edges); status != Status::ok)
     return refuse_prepare(o, op, status);
   if (!fetch_newest(o, range.edges)) return Executed::waiting;
   if (o.edges.status != Status::ok) return refuse_for_edges(o, op);
@@ -581,7 +606,7 @@ Executed Operations::execute_prepare_zero(Object& o, Op& op) {
     record.first = static_cast<std::uint16_t>(block);
     emit_pending(o, record, {&whole, 1});
   }
-  return acknowledge(o, op);
+  return conclude(o, op);
 }
 
 // One record for each run of blocks that hold data afterwards, and one for each run that does not.
@@ -616,7 +641,7 @@ Executed Operations::execute_prepare_sparse(Object& o, Op& op) {
   }
   constexpr std::size_t max_parts = 64;  // a trim has data only in its first and last stripe
   if (parts.size() > max_parts || blocks * block_size > journal_.max_payload()) return refuse(o, op, Status::invalid);
-  Status status = refuse_pending(o, parts.size(), blocks);
+  Status status = refuse_pending(o, op, parts.size(), blocks);
   if (status == Status::ok && new_blocks > 0 && is_short_of_space() && !has_space_for_trim(op))
     status = Status::no_space;
   if (status != Status::ok) return refuse_prepare(o, op, status);
@@ -631,7 +656,7 @@ Executed Operations::execute_prepare_sparse(Object& o, Op& op) {
         all.part(std::size_t{part.first - range.first} * block_size, std::size_t{part.count} * block_size);
     emit_pending(o, record, {&data, part.hole ? 0u : 1u});
   }
-  return acknowledge(o, op);
+  return conclude(o, op);
 }
 
 Executed Operations::execute_settle(Object& o, const Op& op) {
@@ -639,7 +664,7 @@ Executed Operations::execute_settle(Object& o, const Op& op) {
   if (op.version > o.meta.version && !is_pending(o, op.version)) return refuse(o, op, Status::behind);
   const bool settles = op.version > o.meta.version;
   const bool drops = op.mask != 0 && newest_version(o) > std::max(op.version, o.meta.version);
-  if (!settles && !drops) return acknowledge(o, op);
+  if (!settles && !drops) return acknowledge_settled(o, op);
   if (!admit(o, op, 1, 0)) return Executed::parked;
   journal::Record record = record_of(journal::Kind::settle, op);
   record.creates = settles && !o.exists;
@@ -648,7 +673,7 @@ Executed Operations::execute_settle(Object& o, const Op& op) {
   record.mask = SD_BUG(dropped_comes_back) ? 0 : op.mask;
   emit(o, record, {});
   if (SD_BUG(dropped_comes_back) && op.mask != 0) pending_.forget_all(o);
-  return acknowledge(o, op);
+  return acknowledge_settled(o, op);
 }
 
 // Updates of that generation or a later one are newer than the wish to drop any.
@@ -699,7 +724,8 @@ Executed Operations::execute_put_chunk(Object& o, Op& op) {
   std::uint64_t new_blocks = 0;
   for (std::uint32_t i = 0; i < blocks_per_chunk; ++i)
     if ((op.mask >> i & 1) != 0 && !o.meta.is_allocated(first + i)) ++new_blocks;
-  if (new_blocks > 0 && is_short_of_space()) return refuse(o, op, Status::no_space);
+  op.trims = op.key.oid.is_remains();  // the original goes next, so remains may use the reserve
+  if (new_blocks > 0 && is_short_of_space() && !has_space_for_trim(op)) return refuse(o, op, Status::no_space);
   if (placer_.may_place(o, op)) return placer_.place(o, op);
   if (!admit(o, op, 2, blocks + (op.lost != 0))) return Executed::parked;
   o.placing.chunks &= ~(1ull << op.offset);
@@ -731,7 +757,7 @@ Executed Operations::execute_end_sync(Object& o, Op& op) {
   record.kind = journal::Kind::end_sync;
   record.key = op.key;
   record.version = op.version;
-  const Slice meta = placer_.completed_meta(o, op.version, op.prev, op.recent);
+  const Slice meta = placer_.completed_meta(o, op);
   emit(o, record, {&meta, 1u});
   o.placing.forget();
   o.being_copied = false;

@@ -67,6 +67,8 @@ class Operations {
   Executed refuse(const Object& o, const Op& op, Status status);
   Executed refuse_for_edges(Object& o, const Op& op);
   Executed acknowledge(const Object& o, const Op& op);
+  Executed conclude(Object& o, const Op& op);
+  Executed acknowledge_settled(const Object& o, const Op& op);
   bool admit(const Object& o, const Op& op, std::size_t records, std::size_t blocks);
   bool admit_pending(const Object& o, const Op& op, std::size_t records, std::size_t blocks);
   bool others_came_first() const;
@@ -75,7 +77,7 @@ class Operations {
   bool admit_bytes(std::size_t blocks);
   bool admit_to_journal(std::size_t records, std::size_t blocks, std::uint64_t carry_bytes);
   Executed refuse_prepare(const Object& o, const Op& op, Status status);
-  Status refuse_pending(const Object& o, std::size_t records, std::size_t blocks) const;
+  Status refuse_pending(const Object& o, const Op& op, std::size_t records, std::size_t blocks) const;
   bool fetch_newest(Object& o, std::span<const std::uint32_t> blocks);
   bool is_short_of_space() const;
   bool has_space_for_trim(const Op& op) const;

@@ -157,6 +157,13 @@ Slice block_of(const PendingPart& part, std::uint32_t block) {
 
 Version newest_version(const Object& o) { return o.pending.empty() ? o.meta.version : o.pending.back().version; }
 
+std::string newest_note(const Object& o) {
+  for (auto update = o.pending.rbegin(); update != o.pending.rend(); ++update)
+    if (const PendingPart& last = update->parts.back(); last.record.kind == journal::Kind::note)
+      return journal::decode_note(last.slices[0]);
+  return o.meta.note;
+}
+
 bool newest_is_allocated(const Object& o, std::uint32_t block) {
   const PendingPart* part = newest_part(o, block);
   return part ? part->record.kind == journal::Kind::write : o.meta.is_allocated(block);

@@ -85,6 +85,7 @@ const PendingPart* newest_part(const Object& o, std::uint32_t block);
 Slice block_of(const PendingPart& part, std::uint32_t block);
 // As settled, or by the newest pending update.
 Version newest_version(const Object& o);
+std::string newest_note(const Object& o);
 bool newest_is_allocated(const Object& o, std::uint32_t block);
 // Fills in `contents` and `pending`.
 void describe_newest(const Object& o, StoreDone& done);

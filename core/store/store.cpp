@@ -125,6 +125,7 @@ struct Store::Impl {
 };
 
 bool Store::Impl::is_valid(const Op& op) const {
+  if (op.note && op.note->size() > limits::max_object_note) return false;
   switch (op.kind) {
     case OpKind::write:
     case OpKind::prepare:
@@ -457,7 +458,8 @@ std::vector<ObjectKey> Store::keys() const {
 std::vector<Oid> Store::objects_from(Oid from, std::size_t most) const {
   std::vector<Oid> out;
   const auto& entries = impl_->parts->cache.entries();
-  for (auto at = entries.lower_bound(ObjectKey{from, 0}); at != entries.end() && out.size() < most; ++at)
+  for (auto at = entries.lower_bound(ObjectKey{from, 0});
+       at != entries.end() && out.size() < most && at->first.oid.is_local() == from.is_local(); ++at)
     if (is_stored(at->second) && (out.empty() || out.back() != at->first.oid)) out.push_back(at->first.oid);
   return out;
 }
@@ -482,7 +484,9 @@ StoreStats& StoreStats::operator+=(const StoreStats& o) {
 StoreStats Store::stats() const {
   const Parts& parts = *impl_->parts;
   StoreStats s = impl_->context.counts;
-  s.objects = parts.cache.entries().size();
+  const auto& entries = parts.cache.entries();
+  s.objects = entries.size();
+  for (auto at = entries.lower_bound(ObjectKey{Oid::log_copy(0, 0), 0}); at != entries.end(); ++at) --s.objects;
   s.uncounted = parts.census.left();
   s.dirty_bytes = parts.changes.bytes() + parts.pending.bytes();
   s.pending_bytes = parts.pending.bytes();

@@ -180,6 +180,7 @@ struct StoreDone {
   // all zeros
   std::vector<std::uint64_t> contents;
   RecentWrites recent;  // query, chunks_since: of what is settled
+  std::string note;     // query, settle: of the newest version, pending or not; chunks_since: of what is settled
   // query, map: what is not settled, oldest first, at most max_pending. A member can be at version V of an object if V
   // is settled or among these.
   std::vector<PendingVersion> pending;
@@ -300,6 +301,9 @@ struct StoreCall {
   // write, zero, prepare: on behalf of a trim, so it may use half of the reserve. A zero or prepare also frees each
   // block that it leaves all zeros.
   bool trims = false;
+  // write, zero, prepare: replaces the object's note, atomically with the update. end_sync: the note of the copy. The
+  // store does not interpret it. At most limits::max_object_note bytes; from disasters_level on.
+  std::optional<std::string> note{};
 
   bool changes() const { return kind <= Kind::repair; }
 };
@@ -397,7 +401,7 @@ class StoreCalls {
                  std::uint16_t allocated, Slice data, StoreEffects& effects, LostBlocks lost = {});
   // `recent`: whose writes the copy contains, as the source said.
   void end_sync(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version base, StoreEffects& effects,
-                RecentWrites recent = {});
+                RecentWrites recent = {}, std::string note = {});
   // The copying ends here; the object stays incomplete. Not while one of these calls is under way.
   virtual void give_up_sync(ObjectKey key) = 0;
   // Also works on incomplete objects. not_found, invalid, io_error; damaged: some blocks are, the answer holds the
@@ -410,6 +414,7 @@ class StoreCalls {
   void repair(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t block, Slice data, StoreEffects& effects);
 
   // In ascending order, each once: of which something is stored, if only pending. At most `most`, from `from` on.
+  // Local objects are listed only if `from` is one.
   virtual std::vector<Oid> objects_from(Oid from, std::size_t most) const = 0;
   std::vector<Oid> objects() const { return objects_from({}, SIZE_MAX); }  // for tools and checkers
   // Which strips of the object are stored, or are being changed; strip 0 is a copy.

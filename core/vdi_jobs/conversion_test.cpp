@@ -109,6 +109,7 @@ struct FakeVolume {
       case IoRequest::Kind::adopt:
       case IoRequest::Kind::pages:
       case IoRequest::Kind::refill:
+      case IoRequest::Kind::losses:
       case IoRequest::Kind::lose:
       case IoRequest::Kind::put_row:
       case IoRequest::Kind::punch:

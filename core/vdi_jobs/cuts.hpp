@@ -25,7 +25,8 @@ inline bool goes_on_from(const cluster::Vdi& disk, const cluster::Vdi& snapshot)
 
 // The reply is about one entry. The next entry of the same VDI, after a snapshot, would give another.
 inline bool describes_entry(IoRequest::Kind kind) {
-  return kind == IoRequest::Kind::owners || kind == IoRequest::Kind::layers || kind == IoRequest::Kind::pages;
+  return kind == IoRequest::Kind::owners || kind == IoRequest::Kind::layers || kind == IoRequest::Kind::pages ||
+         kind == IoRequest::Kind::losses;
 }
 
 class Cuts {

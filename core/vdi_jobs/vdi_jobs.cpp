@@ -104,7 +104,8 @@ void VdiJobs::on_done(Time now, IoDone&& done, GatewayEffects& out) {
 void VdiJobs::forget_ended(Time now, GatewayEffects& out) { end_handovers(now, out); }
 
 Time VdiJobs::next_deadline(Time next_poll) const {
-  const bool polls = !state_.hidden().empty() || !state_.converting().empty() || !state_.barriers.empty();
+  const bool polls =
+      !state_.hidden().empty() || !state_.converting().empty() || !state_.barriers.empty() || !state_.losses.empty();
   Time next = polls ? next_poll : never;
   if (serving_)
     for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
@@ -115,6 +116,9 @@ Time VdiJobs::next_deadline(Time next_poll) const {
 void VdiJobs::tick(Time now, GatewayEffects& out) {
   if (!serving_) return;
   for (auto& [entry, conversion] : conversions_) {
+    if (const cluster::Vdi* vdi = state_.find(entry.first);
+        vdi && conversion->rests() && loss_holds_conversion(state_, *vdi))
+      conversion->rest_until(now + job_retry_interval);
     if (conversion->rests() && host_.has_unconverted(*conversion) && !SD_BUG(move_under_writes))
       conversion->rest_until(now + job_retry_interval);
     if (const auto moved_all = conversion->lingers_since();
@@ -128,16 +132,37 @@ void VdiJobs::tick(Time now, GatewayEffects& out) {
 void VdiJobs::poll(Time now, GatewayEffects& out) {
   pass_barriers(true, out);
   reclaim(now, out);
+  audit_losses(now, out);
   if (shards_.here() != 0) return;
   adopt_unfinished(now, out);
   for (const Vid vid : unowned_conversions(state_))
     if (serving_ && is_adopter(vid)) host_.ask_for_ownership(now, *state_.find(vid), out);
 }
 
+// Each call looks at some more of the entries that have a loss record.
+void VdiJobs::audit_losses(Time now, GatewayEffects& out) {
+  constexpr std::size_t most_looks = 256;
+  constexpr std::ptrdiff_t most_audits = 16;
+  if (!serving_ || state_.losses.empty()) return;
+  auto running = std::ranges::count_if(awake_, &Volume::audits);
+  auto at = state_.losses.lower_bound(next_audited_);
+  for (std::size_t looks = 0; at != state_.losses.end() && looks < most_looks && running < most_audits; ++at, ++looks) {
+    const cluster::Vdi* vdi = state_.find(at->first);
+    if (!vdi || vdi->deleting || handovers_.contains(vdi->vid)) continue;
+    if (!owns(*vdi)) {
+      if (shards_.here() == 0) adopt(now, vdi->predecessor != 0 ? *state_.find(vdi->predecessor) : *vdi, out);
+    } else if (Volume& volume = host_.volume(now, vdi->vid, out); !volume.audits()) {
+      volume.audit(now, out.volume);
+      running += volume.audits() ? 1 : 0;
+    }
+  }
+  next_audited_ = at == state_.losses.end() ? 0 : at->first;
+}
+
 bool VdiJobs::needs_volume(Vid vid) const {
   const cluster::Vdi* vdi = state_.find(vid);
-  return handovers_.contains(vid) || reclaiming_.contains(vid) || vdi->successor != 0 || vdi->predecessor != 0 ||
-         (vdi->frozen != 0 && (!vdi->sealed || vdi->unflushed));
+  return handovers_.contains(vid) || state_.losses.contains(vid) || reclaiming_.contains(vid) || vdi->successor != 0 ||
+         vdi->predecessor != 0 || (vdi->frozen != 0 && (!vdi->sealed || vdi->unflushed));
 }
 
 std::string_view VdiJobs::check_state() const {

@@ -126,6 +126,7 @@ class VdiJobs {
 
   Scans::iterator end_scan(Scans::iterator scan);
   void adopt_unfinished(Time now, GatewayEffects& out);
+  void audit_losses(Time now, GatewayEffects& out);
   void adopt(Time now, const cluster::Vdi& vdi, GatewayEffects& out);
   void scan_after_handovers(Time now, std::size_t budget, GatewayEffects& out);
   void reclaim(Time now, Vid hidden, GatewayEffects& out);
@@ -164,6 +165,7 @@ class VdiJobs {
   std::map<Vid, Reclaim> reclaims_;
   std::set<Vid> reclaiming_;  // those of them that do not rest
   Vid next_hidden_ = 0;       // to be looked at
+  Vid next_audited_ = 0;      // likewise, of the entries with a loss record
   // By the entry's id and Conversion::created_index. A conversion stays until its requests end, and by then a later
   // one may have the same id.
   std::map<std::pair<Vid, std::uint64_t>, std::unique_ptr<Conversion>> conversions_;

@@ -130,7 +130,8 @@ void VdiJobs::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects
       host_.route_for_reclaim(now, hidden, number, std::move(request), out);
     }
   }
-  if (from.release) out.proposals.push_back(cluster::ReleaseVdi{vdi->disk()});
+  // Children read through a doubted index, even if it names no object.
+  if (from.release && !cluster::loss_of(state_, hidden)) out.proposals.push_back(cluster::ReleaseVdi{vdi->disk()});
 }
 
 void VdiJobs::on_reclaim_answer(Time now, Vid hidden, const IoDone& done, GatewayEffects& out) {

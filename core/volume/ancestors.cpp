@@ -22,6 +22,16 @@ void Ancestors::on_state() {
     least_inherited_ = std::min(least_inherited_, each->inherited);
 }
 
+bool Ancestors::take_revision() {
+  if (std::exchange(revisions_seen_, context_.state.revised_at) == context_.state.revised_at) return false;
+  std::uint64_t latest = revision_;
+  for (const cluster::Vdi* each = context_.state.find(parent_); each; each = context_.state.find(each->parent))
+    latest = std::max(latest, each->revised_at);
+  if (std::exchange(revision_, latest) == latest) return false;
+  named_.clear();
+  return true;
+}
+
 // An entry that has taken over the number is younger than this VDI.
 const cluster::Vdi* Ancestors::find(Vid ancestor) const {
   const cluster::Vdi* vdi = context_.state.find(ancestor);
@@ -62,6 +72,7 @@ void Ancestors::ask(Question question, const cluster::Vdi& whom, IoRequest&& req
   request.vid = whom.vid;
   request.created_index = whom.known_as;
   request.of_heir = whom.hidden;
+  question.revision = revision_;
   out_->push_back({context_.vid, questions_.insert(question), std::move(request)});
 }
 

@@ -32,13 +32,20 @@ class Ancestors {
       layer,   // likewise
     } why{};
     std::uint64_t about = 0;
-    Vid from = 0;              // read, span, copy: which ancestor
-    std::uint32_t offset = 0;  // span, copy: within the object
+    Vid from = 0;                // read, span, copy: which ancestor
+    std::uint32_t offset = 0;    // span, copy: within the object
+    std::uint64_t revision = 0;  // of the ancestors, when it was asked
   };
 
-  explicit Ancestors(const replication::Context& context) : context_(context) { on_state(); }
+  explicit Ancestors(const replication::Context& context) : context_(context) {
+    on_state();
+    take_revision();
+  }
 
   void on_state();
+  // True once after a loss, or its end, has changed an ancestor. Nothing that they have replied so far counts.
+  bool take_revision();
+  bool is_outdated(const Question& question) const { return question.revision != revision_; }
   void begin_input(std::vector<AncestorRequest>& out) { out_ = &out; }
   // There are some.
   bool any() const { return parent_ != 0; }
@@ -85,6 +92,8 @@ class Ancestors {
   std::uint64_t least_inherited_ = 0;     // of the disk and all its ancestors: bytes that surely are not cut off
   std::uint64_t created_index_ = 0;       // of the VDI's entry; 0 if it never had ancestors
   std::map<std::uint32_t, Named> named_;  // by page
+  std::uint64_t revision_ = 0;            // the latest Vdi::revised_at of them
+  std::uint64_t revisions_seen_ = 0;      // State::revised_at when that was found
   mutable std::map<Vid, Vid> targets_;    // by deleted source, as of log index targets_at_
   mutable std::uint64_t targets_at_ = 0;
   SlotTable<Question> questions_;

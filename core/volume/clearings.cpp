@@ -11,7 +11,7 @@ using member_set::take;
 using replication::Op;
 using Request = peer::ObjectRequest;
 
-bool Clearings::start(std::uint32_t index, bool frees, std::uint32_t round) {
+bool Clearings::start(std::uint32_t index, bool frees, std::uint32_t round, std::string note) {
   Op op;
   op.kind = Op::Kind::clear;
   op.cause.entry = index;
@@ -25,7 +25,7 @@ bool Clearings::start(std::uint32_t index, bool frees, std::uint32_t round) {
     clearings_.erase(index);
     return true;
   }
-  clearings_[index] = {frees, round, Stage::asking, {}};
+  clearings_[index] = {frees, round, note.empty() ? Stage::asking : Stage::setting_aside, {}, note};
   const std::uint64_t id = context_.ops.insert(std::move(op));
   send(id, *context_.ops.find(id));
   return false;
@@ -37,7 +37,10 @@ void Clearings::send(std::uint64_t id, Op& op) {
   for (const NodeId member : op.waiting_for) {
     Request request = context_.make(Request::Op::query, id, Oid::data(context_.vid, op.cause.entry));
     request.version.generation = Version::generation_of(context_.generation, 0);
-    if (clearing.stage == Stage::removing) {
+    if (clearing.stage == Stage::setting_aside) {
+      request = context_.make(Request::Op::set_aside, id, request.oid);
+      request.note = clearing.note;
+    } else if (clearing.stage == Stage::removing) {
       request.op = Request::Op::collect;
       // By the version: a late repetition must not remove what is written afterwards.
       request.version = std::ranges::find(clearing.holders, member, &std::pair<NodeId, Version>::first)->second;
@@ -61,6 +64,10 @@ bool Clearings::on_reply(std::uint64_t id, Op& op, NodeId from, const peer::Obje
   take(op.waiting_for, from);
   if (clearing.stage == Stage::asking && reply.exists) clearing.holders.emplace_back(from, reply.newest());
   if (!op.waiting_for.empty()) return false;
+  if (clearing.stage == Stage::setting_aside) {
+    context_.ops.erase(id);
+    return start(index, clearing.frees, clearing.round);
+  }
   if (clearing.holders.empty() || clearing.stage == Stage::flushing) {
     context_.ops.erase(id);
     clearings_.erase(index);

@@ -24,7 +24,8 @@ class Clearings {
   // Of the data object. True if there is nothing to wait for: nobody can hold it.
   // `frees`: the object is being removed, so copies that former holders keep should go too.
   // `round`: no later write of the object has a lower one.
-  bool start(std::uint32_t index, bool frees, std::uint32_t round);
+  // `note`: of the object that is to be made; the copies that it wants are set aside first.
+  bool start(std::uint32_t index, bool frees, std::uint32_t round, std::string note = {});
   // True if the clearing of op.cause.entry is done.
   bool on_reply(std::uint64_t id, replication::Op& op, NodeId from, const peer::ObjectReply& reply);
   void send(std::uint64_t id, replication::Op& op);
@@ -34,12 +35,13 @@ class Clearings {
   void clear() { clearings_.clear(); }
 
  private:
-  enum class Stage : std::uint8_t { asking, securing, removing, flushing };
+  enum class Stage : std::uint8_t { setting_aside, asking, securing, removing, flushing };
   struct Clearing {
     bool frees = false;
     std::uint32_t round = 0;
     Stage stage = Stage::asking;
     std::vector<std::pair<NodeId, Version>> holders;
+    std::string note;
   };
 
   replication::Context& context_;

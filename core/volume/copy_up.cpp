@@ -6,6 +6,7 @@
 #include "core/base/runs.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/replication/notes.hpp"
 
 namespace sd::volume_detail {
 
@@ -78,12 +79,14 @@ void CopyUps::want(std::uint32_t index, const Known& known, Pieces pieces, Piece
   copy.lost = known.lost;
   copy.from = known.owner != context_.vid ? known.owner : known.base;
   copy.made = known;
-  copy.renews = known.owner == 0 || known.lost;
+  copy.awaited = known.awaited;
+  const bool hides_ancestors = known.lost && (known.base == 0 || !context_.takes_blocks());
+  copy.renews = known.owner == 0 || hides_ancestors;
   if (copy.renews) {
     copy.made = {context_.vid};
   } else if (copy.fresh) {
     const std::uint32_t shared = ancestors_.shared(index, copy.from);
-    copy.made = {context_.vid, pieces_touched(0, shared), known.owner, known.depth + 1};
+    copy.made = {context_.vid, pieces_touched(0, shared), copy.from, known.depth + 1, false, known.doubted};
   }
   copy.wanted |= pieces & copy.made.missing;
   copy.zeros |= zeros & copy.made.missing;
@@ -215,7 +218,9 @@ void CopyUps::copy_pieces(std::uint32_t index, Copy& copy) {
   copy.gaps = {};
   // What the disk has written itself must be durable as well when the rest of the piece is zeros.
   copy.stored = !copy.fresh && copy.wanted != 0;
-  if ((copy.renews || (copy.fresh && has_absent_replica(context_, index))) && !SD_BUG(entry_before_object))
+  copy.marked = false;
+  if ((copy.renews || copy.awaited != no_node || (copy.fresh && has_absent_replica(context_, index))) &&
+      !SD_BUG(entry_before_object))
     renew(index, copy);
   go_on(index, copy);
 }
@@ -228,8 +233,38 @@ void CopyUps::renew(std::uint32_t index, Copy& copy) {
   op.cause.purpose = Op::Cause::Purpose::copy_up;
   op.cause.entry = index;
   op.length = limits::object_size;
-  op.loses = copy.lost;
+  op.loses = copy.lost && copy.awaited == no_node;
+  if (copy.awaited != no_node)
+    op.change = std::make_unique<replication::NoteChange>(replication::ReplaceNote{{}, first_note(index)});
   SD_SOMETIMES(copy.lost, lost_object_made);
+  copy.stored = true;
+  ++copy.parts;
+  objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), context_.ops.insert(std::move(op)));
+}
+
+LossNote CopyUps::first_note(std::uint32_t index) const {
+  LossNote note;
+  const auto at = copies_.find(index);
+  if (at == copies_.end() || !at->second.fresh || at->second.awaited == no_node) return note;
+  note.fillable = replication::notes::blocks_in_vdi(context_, index);
+  (at->second.lost ? note.unreadable : note.older) = note.fillable;
+  note.since = context_.state.declared_at;
+  note.awaited.always = {at->second.awaited};
+  note.of_entry = true;
+  return note;
+}
+
+// An entry from below coded_blocks_level cannot leave doubted blocks with its ancestors, so it takes over their marks.
+void CopyUps::mark_copied(std::uint32_t index, Copy& copy) {
+  if (std::exchange(copy.marked, true) || copy.wanted == 0 || context_.takes_blocks()) return;
+  if (!copy.made.doubted &&
+      cluster::inherited_doubt(context_.state, *context_.state.find(context_.vid), index) != cluster::Doubt::older)
+    return;
+  Op op;
+  op.kind = Op::Kind::zero;
+  op.cause.purpose = Op::Cause::Purpose::copy_up;
+  op.cause.entry = index;
+  replication::notes::marks_of(op).older = blocks_of(copy.wanted) & replication::notes::blocks_in_vdi(context_, index);
   copy.stored = true;
   ++copy.parts;
   objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), context_.ops.insert(std::move(op)));
@@ -251,7 +286,9 @@ void CopyUps::go_on(std::uint32_t index, Copy& copy) {
                     std::min(end * limits::block_size, shared) - offset);
     ++copy.parts;
   }
+  if (copy.parts == 1 && copy.status == Status::ok && !outdated(copy)) mark_copied(index, copy);
   if (--copy.parts > 0) return;
+  if (copy.status == Status::behind) copy.status = Status::not_found;   // peering has found an earlier attempt
   if (copy.status != Status::ok && copy.status != Status::not_found) {  // not_found: see Ancestors::read
     failed(index, copy, copy.status);
   } else if (copy.status == Status::not_found || outdated(copy)) {

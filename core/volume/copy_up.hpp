@@ -94,6 +94,8 @@ class CopyUps {
   bool may_exist(std::uint32_t index) const;
   // Some such object was made in an earlier generation.
   bool any_old_unnamed() const;
+  // The note with which a new object begins; an empty one for most.
+  LossNote first_note(std::uint32_t index) const;
   // Something is being done about the object.
   bool has(std::uint32_t index) const { return copies_.contains(index); }
   bool any() const { return !copies_.empty(); }
@@ -124,7 +126,8 @@ class CopyUps {
     bool wanted_by_some = false;  // somebody waits for it
     bool fresh = false;           // the index does not name the object yet
     bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
-    bool lost = false;            // renews, but the entry is a lost one
+    bool lost = false;            // fresh, and the entry is a lost one
+    NodeTag awaited = no_node;    // fresh: of the entry. If there is one, the object begins with a note
     bool for_trim = false;
     bool uses_reserve = false;
     Vid from = 0;                                // who has what is missing
@@ -138,6 +141,7 @@ class CopyUps {
     std::uint64_t generation = 0;                // in which it is made
     Time enter_at = 0;                           // uncertain: when the entry is to be written again
     std::uint32_t parts = 0;                     // reads and writes under way, and whoever begins some
+    bool marked = false;                         // see mark_copied
     bool stored = false;                         // something that has to be flushed
     Blocks trimmed;                              // by those who wait
     Gaps gaps;                                   // while copying, its pieces are read block by block
@@ -151,6 +155,7 @@ class CopyUps {
   void store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice data);
   void on_unreadable(std::uint32_t index, Copy& copy, std::uint32_t offset);
   void renew(std::uint32_t index, Copy& copy);
+  void mark_copied(std::uint32_t index, Copy& copy);
   void enter(std::uint32_t index, Copy& copy);
   void failed(std::uint32_t index, Copy& copy, Status status);
   void begin_anew(Copy& copy);

@@ -69,6 +69,9 @@ void DiskCheck::advance(Check& check) {
       }
       check.counts += at->counts;
       if (at->counts.lost > 0) context_.note_unreadable(at->oid);
+      if (at->counts.lost > 0 && at->oid.is_data()) context_.recorder.suspect(at->oid.index(), at->oid.index());
+      if (const replication::Object* object = objects_.find(at->oid); object && object->note && at->oid.is_data())
+        at->counts.lost += object->note->unreadable.count();
       at = check.open.erase(at);
       again = true;
     }
@@ -123,6 +126,7 @@ void DiskCheck::begin_some(Check& check) {
     if (index_.is_lost(index)) {
       check.counts.lost += limits::blocks_per_object;
       context_.note_unreadable(Oid::data(context_.vid, index));
+      if (!index_.entry(index).doubted) context_.recorder.suspect(index, index);
     }
     ++check.next;
   }

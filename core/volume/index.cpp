@@ -7,6 +7,7 @@
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/replication/notes.hpp"
 
 namespace sd::volume_detail {
 
@@ -15,10 +16,12 @@ using replication::Op;
 namespace {
 constexpr std::size_t max_pages = 4096;  // in memory, at most 32 MB: the index of 8 TB
 
-Blocks blocks_covered(std::uint32_t offset, std::uint32_t length) {
-  const std::uint32_t first = (offset + limits::block_size - 1) / limits::block_size;
-  return blocks_between(first, (offset + length) / limits::block_size);
+void write_zeros_instead(Op& trim, BufferPool& pool) {
+  trim.kind = Op::Kind::write;
+  trim.trims = false;
+  trim.payload.push_back(pool.zeros(trim.length));
 }
+
 }  // namespace
 
 bool Index::load(std::uint32_t page) {
@@ -58,6 +61,7 @@ bool Index::on_page(std::uint32_t page, Status status, const Payload& block) {
   }
   has_tombstones_ |= std::ranges::find(entries, ObjectMap::tombstone_of(context_.vid)) != entries.end();
   has_tombstones_ |= std::ranges::any_of(entries, &ObjectMap::Object::lost);
+  has_tombstones_ |= std::ranges::any_of(entries, &ObjectMap::Object::doubted);
   if (ancestors_.ask_owners(page))
     half_loaded_[page] = std::move(entries);
   else
@@ -87,7 +91,7 @@ void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& 
     const cluster::Vdi* trimmed = theirs[i].owner == 0 ? context_.state.find(theirs[i].base) : nullptr;
     const Vid tombstone = trimmed && trimmed->parent != 0 ? trimmed->vid : 0;
     if (entries[i].owner == 0 && (entries[i].base == 0 || SD_BUG(trimmed_is_shared))) {
-      entries[i] = {theirs[i].owner, 0, tombstone, theirs[i].depth};
+      entries[i] = {theirs[i].owner, 0, tombstone, theirs[i].depth, false, entries[i].doubted, entries[i].awaited};
     } else if (entries[i].missing != 0) {
       entries[i].base = theirs[i].owner != 0 ? theirs[i].owner : tombstone;
       entries[i].depth = theirs[i].depth + 1;
@@ -98,6 +102,9 @@ void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& 
 
 void Index::page_failed(std::uint32_t page, Status status) {
   const auto waiting = map_.on_failed(page);
+  if (const std::uint64_t first = std::uint64_t{page} * ObjectMap::page_entries; status == Status::damaged)
+    context_.recorder.suspect(static_cast<std::uint32_t>(first),
+                              static_cast<std::uint32_t>(first + ObjectMap::page_entries - 1));
   for (const std::uint64_t id : waiting.operations) context_.finish(id, status);
   for (const std::uint64_t io : waiting.requests) waiters_.fail_map(io, status);
 }
@@ -119,10 +126,34 @@ Vid Index::source(std::uint32_t index) const {
   return object.owner == context_.vid ? object.base : object.owner;
 }
 
+bool Index::keeps_sharing(std::uint32_t index) const {
+  if (context_.state.declared_at == 0 || !takes_blocks() || SD_BUG(copy_doubted_blocks)) return false;
+  const cluster::Vdi& entry = *context_.state.find(context_.vid);
+  const cluster::LossRecord* record = context_.recorder.record();
+  return map_.object(index).doubted || (record && record->ranges.has_declared(index)) ||
+         cluster::is_unassessed(context_.state, entry, ObjectRange::of(Oid::data(context_.vid, index))) ||
+         cluster::inherited_doubt(context_.state, entry, index) != cluster::Doubt::none;
+}
+
+// A hole would not hide the ancestor's data. With erasure coding, zeros would not either.
+void Index::avoid_copy(Op& op) const {
+  const bool trims = op.kind == Op::Kind::zero;
+  if ((!trims && (op.kind != Op::Kind::write || !context_.code)) || !keeps_sharing(op.cause.entry)) return;
+  const Pieces missing = shared(op.cause.entry, op.offset, op.length);
+  if (trims && (missing & ~pieces_covered(op.offset, trimmed_length(op))) == 0) return;
+  if (trims) write_zeros_instead(op, context_.pool);
+  op.needs_pieces = false;
+  if (!context_.code) return;
+  const Blocks zeros = blocks_of_zeros(op.offset, op.payload.front()) & blocks_of(missing);
+  if (zeros.any()) replication::notes::marks_of(op).pinned |= zeros;
+}
+
 // Those that must be present before the operation runs.
 Pieces Index::pieces_needed(const Op& op) const {
   if (op.kind != Op::Kind::write || !takes_blocks() || op.needs_pieces) return pieces_touched(op.offset, op.length);
-  return context_.code && !SD_BUG(zeros_stay_shared) ? pieces_of(blocks_of_zeros(op.offset, op.payload.front())) : 0;
+  if (!context_.code || SD_BUG(zeros_stay_shared)) return 0;
+  const Blocks pinned = op.change ? std::get<replication::AddMarks>(op.change->what).pinned : Blocks{};
+  return pieces_of(blocks_of_zeros(op.offset, op.payload.front()) & ~pinned);
 }
 
 bool Index::may_write(const Op& op) const {
@@ -133,7 +164,7 @@ bool Index::may_write(const Op& op) const {
 
 // A trim that reaches the end of what is shared leaves nothing to be copied behind it.
 std::uint32_t Index::trimmed_length(const Op& op) const {
-  if (is_lost(op.cause.entry)) return op.length;
+  if (may_have_lost(op.cause.entry)) return op.length;
   const bool to_end = op.offset + op.length >= ancestors_.shared(op.cause.entry, source(op.cause.entry));
   return to_end ? limits::object_size - op.offset : op.length;
 }
@@ -143,13 +174,13 @@ void Index::write_entry(std::uint32_t index, std::uint64_t id) {
   const Op& op = *context_.ops.find(id);
   const bool idle = !copies_.has(index) && !map_.is_writing(index);
   if (op.trims && op.kind == Op::Kind::zero && !has_own(index) && idle && trimmed_length(op) == limits::object_size)
-    return begin_drop(index, {Drop::Of::shared, id});
+    return begin_drop(index, {Drop::Of::shared, id, ObjectMap::tombstone_of(context_.vid)});
   const bool first = map_.begin_write(index, id);
   SD_SOMETIMES(!first, index_page_shared);
   // An ancestor's empty object can become a tombstone at any time, and the reverse. An entry that was begun one way
   // must be finished that way, or the two writers would undo each other.
   const ObjectMap::Object known = map_.object(index);
-  if (copies_.has(index) || (idle && (known.owner != 0 || is_trimmed(index)))) {
+  if (copies_.has(index) || (idle && (known.owner != 0 || known.doubted || is_trimmed(index)))) {
     const Pieces zeros = op.kind == Op::Kind::zero ? pieces_covered(op.offset, trimmed_length(op)) : 0;
     copies_.want(index, known, pieces_needed(op) & ~zeros, zeros);
     if (op.trims) copies_.set_for_trim(index, blocks_covered(op.offset, op.kind == Op::Kind::zero ? op.length : 0));
@@ -172,7 +203,9 @@ void Index::look(std::uint32_t index) {
 
 void Index::clear(std::uint32_t index) {
   const replication::Object* known = objects_.find(Oid::data(context_.vid, index));
-  if (clearings_.start(index, drops(index), known ? known->round : objects_.first_round())) cleared(index);
+  if (clearings_.start(index, drops(index), known ? known->round : objects_.first_round(),
+                       copies_.first_note(index).encode()))
+    cleared(index);
 }
 
 // Nobody holds an object of that name any more.
@@ -220,23 +253,27 @@ void Index::write_to_index(std::uint32_t index, const ObjectMap::Object& object,
   objects_.enqueue(index_object, context_.ops.insert(std::move(op)));
 }
 
-void Index::drop(std::uint32_t index, std::uint64_t io) { begin_drop(index, {Drop::Of::unused, io}); }
+// What shows through the missing pieces stays in doubt.
+void Index::drop(std::uint32_t index, std::uint64_t io) {
+  begin_drop(index, {Drop::Of::unused, io, {.doubted = has_own(index) && map_.object(index).doubted}});
+}
 
-void Index::remove(std::uint32_t index) { begin_drop(index, {Drop::Of::empty}); }
+void Index::remove(std::uint32_t index) {
+  begin_drop(index, {Drop::Of::empty, 0, ObjectMap::tombstone_of(context_.vid)});
+}
+
+void Index::amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker) {
+  begin_drop(index, {Drop::Of::amended, asker, ObjectMap::object_of(entry, context_.vid)});
+}
 
 // The entry first: an object that no index names is removed in any case.
 void Index::begin_drop(std::uint32_t index, const Drop& drop) {
   if (copies_.has(index) || map_.is_writing(index) || drops(index)) return end_drop(index, drop, Status::busy);
-  if (drop.of != Drop::Of::shared && !objects_.forget(Oid::data(context_.vid, index)))
+  if (drop.of < Drop::Of::shared && !objects_.forget(Oid::data(context_.vid, index)))
     return end_drop(index, drop, Status::busy);
   dropping_.emplace(index, drop);
   has_tombstones_ |= drop.of != Drop::Of::unused;
-  write_to_index(index, entry_after(drop.of), Op::Cause::Purpose::drop_entry);
-}
-
-ObjectMap::Object Index::entry_after(Drop::Of of) const {
-  if (of == Drop::Of::unused) return {};
-  return of == Drop::Of::lost ? ObjectMap::lost_of(context_.vid) : ObjectMap::tombstone_of(context_.vid);
+  write_to_index(index, drop.after, Op::Cause::Purpose::drop_entry);
 }
 
 bool Index::holds_back(std::uint32_t index, std::uint64_t op) {
@@ -247,11 +284,13 @@ bool Index::holds_back(std::uint32_t index, std::uint64_t op) {
 
 void Index::on_entry_dropped(std::uint32_t index, Status status) {
   const Drop::Of of = dropping_.at(index).of;
-  if (status == Status::ok && of != Drop::Of::unused)
-    map_.put(index, entry_after(of));
+  const ObjectMap::Object after = dropping_.at(index).after;
+  const bool shows_ancestors = after.missing != 0 || (after.owner == 0 && after.base == 0);
+  if (status == Status::ok && of != Drop::Of::unused && !(shows_ancestors && ancestors_.any()))
+    map_.put(index, after);
   else
     map_.forget(ObjectMap::page_of(index));
-  if (status == Status::ok && of != Drop::Of::shared)
+  if (status == Status::ok && of < Drop::Of::shared)
     clear(index);
   else
     end_drop(index, dropping_.extract(index).mapped(), status);
@@ -263,6 +302,7 @@ void Index::end_drop(std::uint32_t index, const Drop& drop, Status status) {
     case Drop::Of::unused: waiters_.dropped(drop.asker, status); break;
     case Drop::Of::empty: waiters_.removed(index, status); break;
     case Drop::Of::shared: context_.finish(drop.asker, status); break;
+    case Drop::Of::amended: waiters_.amended(drop.asker, status); break;
   }
   for (const std::uint64_t id : drop.held) waiters_.admit(id);
 }
@@ -273,9 +313,7 @@ bool Index::can_go_around(Op& op, const CopyUps::Gaps& gaps) const {
   if ((pieces_needed(op) & gaps.pieces) == 0) return true;
   if (!takes_blocks() || context_.code) return false;
   // It is a trim, and a hole would not hide the ancestor's data.
-  op.kind = Op::Kind::write;
-  op.trims = false;
-  op.payload.push_back(context_.pool.zeros(op.length));
+  write_zeros_instead(op, context_.pool);
   return true;
 }
 

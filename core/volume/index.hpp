@@ -27,6 +27,7 @@ class Index final : private CopyUps::Host {
     virtual void look(std::uint32_t index) = 0;
     virtual void dropped(std::uint64_t io, Status status) = 0;
     virtual void removed(std::uint32_t index, Status status) = 0;
+    virtual void amended(std::uint64_t asker, Status status) = 0;
 
    protected:
     ~Waiters() = default;
@@ -49,6 +50,13 @@ class Index final : private CopyUps::Host {
   bool is_lost(std::uint32_t index) const { return map_.object(index).lost; }
   // The VDI's own index has a tombstone there.
   bool is_trimmed(std::uint32_t index) const { return map_.object(index) == ObjectMap::tombstone_of(context_.vid); }
+  IndexEntry entry(std::uint32_t index) const { return ObjectMap::entry_of(map_.object(index), context_.vid); }
+  // The index names no object, but one was lost or may have been. A trim has to leave a trace there.
+  bool may_have_lost(std::uint32_t index) const { return is_lost(index) || map_.object(index).awaited != no_node; }
+  // No piece of the object may be copied for a guest: that would hide a loss, or what a returning node can fill.
+  bool keeps_sharing(std::uint32_t index) const;
+  // Prepares a write or trim in missing pieces to do without a copy, if the object keeps sharing.
+  void avoid_copy(replication::Op& op) const;
   // True if every object that the ObjectLog knows is the VDI's own, whole and named by the index.
   bool names_all_known() const { return !ancestors_.any() && !has_tombstones_; }
   // Of the range within this object: the pieces that are an ancestor's, who is source().
@@ -92,9 +100,13 @@ class Index final : private CopyUps::Host {
   // The object of this number is removed, after its entry; then Waiters::dropped.
   void drop(std::uint32_t index, std::uint64_t io);
   // Likewise, and its entry says that it is lost.
-  void lose(std::uint32_t index, std::uint64_t io) { begin_drop(index, {Drop::Of::lost, io}); }
+  void lose(std::uint32_t index, std::uint64_t io) {
+    begin_drop(index, {Drop::Of::lost, io, ObjectMap::lost_of(context_.vid)});
+  }
   // Likewise for an empty object, whose entry becomes a tombstone; then Waiters::removed.
   void remove(std::uint32_t index);
+  // Replaces the entry, and leaves the replicas alone; then Waiters::amended.
+  void amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker);
   // Operations of the index have ended.
   bool on_page(std::uint32_t page, Status status, const Payload& block);  // false: the page is unusable
   void on_ancestors_page(std::uint32_t page, Status status, const Payload& owners);
@@ -111,16 +123,17 @@ class Index final : private CopyUps::Host {
  private:
   struct Drop {
     enum class Of : std::uint8_t {
-      unused,  // an object of a deleted snapshot, for request `asker`
-      lost,    // see lose()
-      empty,   // see remove()
-      shared,  // an ancestor's object, which operation `asker` trims whole: there is only the entry to write
+      unused,   // an object of a deleted snapshot, for request `asker`
+      lost,     // see lose()
+      empty,    // see remove()
+      shared,   // an ancestor's object, which operation `asker` trims whole: there is only the entry to write
+      amended,  // see amend()
     } of{};
     std::uint64_t asker = 0;
+    ObjectMap::Object after{};          // the new entry
     std::vector<std::uint64_t> held{};  // operations
   };
   void begin_drop(std::uint32_t index, const Drop& drop);
-  ObjectMap::Object entry_after(Drop::Of of) const;
   void end_drop(std::uint32_t index, const Drop& drop, Status status);
   std::uint32_t trimmed_length(const replication::Op& op) const;
   Pieces pieces_needed(const replication::Op& op) const;
@@ -144,7 +157,7 @@ class Index final : private CopyUps::Host {
   ObjectMap map_;
   std::map<std::uint32_t, std::vector<ObjectMap::Object>> half_loaded_;  // pages that wait for what ancestors have
   std::map<std::uint32_t, Drop> dropping_;
-  bool has_tombstones_ = false;  // or lost entries; of its own, among those that were loaded or written
+  bool has_tombstones_ = false;  // or lost or doubted entries; of its own, among those that were loaded or written
   Clearings clearings_;
   CopyUps copies_;
 };

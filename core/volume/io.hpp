@@ -44,6 +44,8 @@ struct IoRequest {
     // as `adopt` of the piece at `offset`. Blocks that the ancestors have lost come from the Substitute in `payload`.
     // From repairs_level on
     refill,
+    // the ObjectLoss (object_loss.hpp) of each of the objects that `map` would ask for. From disasters_level on
+    losses,
     // the object at `offset` is gone, and its entry in the index: of a snapshot, when nobody sees it any more; only its
     // owner asks for it
     drop,
@@ -61,7 +63,7 @@ struct IoRequest {
   // may have another.
   std::uint64_t created_index = 0;
   std::uint64_t offset = 0;
-  std::uint64_t length = 0;      // bytes; of a map, check, owners, blocks, layers, adopt or pages: objects
+  std::uint64_t length = 0;      // bytes; of a map, check, owners, blocks, layers, adopt, pages or losses: objects
   std::uint16_t row_strips = 0;  // of a put_row: a bit for each data strip to write
   bool keep_allocated = false;   // of a zero: write zeros instead of giving space back
   // Of a client that has attached the disk exclusively: cluster::DiskLock::since of its lock, or the ID of its

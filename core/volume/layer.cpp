@@ -7,14 +7,6 @@
 
 namespace sd {
 
-Blocks blocks_between(std::uint32_t first, std::uint32_t end) {
-  return end <= first ? Blocks{} : ~Blocks{} >> (limits::blocks_per_object - (end - first)) << first;
-}
-
-Blocks blocks_touched(std::uint32_t offset, std::uint32_t length) {
-  return blocks_between(offset / limits::block_size, (offset + length + limits::block_size - 1) / limits::block_size);
-}
-
 Blocks blocks_of_zeros(std::uint32_t offset, const Slice& data) {
   using limits::block_size;
   Blocks zeros;

@@ -3,18 +3,14 @@
 #pragma once
 #include <vector>
 
+#include "core/base/block_set.hpp"
 #include "core/volume/object_map.hpp"
 #include "core/volume/own_blocks.hpp"
 
 namespace sd {
 
-using Blocks = volume_detail::OwnBlocks::Blocks;
 inline constexpr std::uint32_t blocks_per_piece = limits::piece_size / limits::block_size;
 
-// The blocks [first, end).
-Blocks blocks_between(std::uint32_t first, std::uint32_t end);
-// Those that hold any byte of the range.
-Blocks blocks_touched(std::uint32_t offset, std::uint32_t length);
 // The whole blocks of zeros in `data`, which begins at `offset` of its object.
 Blocks blocks_of_zeros(std::uint32_t offset, const Slice& data);
 Blocks blocks_of(Pieces pieces);

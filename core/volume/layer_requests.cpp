@@ -19,7 +19,7 @@ Status LayerRequests::begin(std::uint64_t io, const IoRequest& request) {
   if (request.fua && !prepare_durable(first, count)) return Status::busy;
   Io& made = *requests_.find(io);
   made.parts_left = count;
-  if (request.kind == IoRequest::Kind::layers) made.parts.resize(count);
+  if (request.kind == IoRequest::Kind::layers || request.kind == IoRequest::Kind::losses) made.parts.resize(count);
   for (std::uint32_t i = 0; i < count; ++i) {
     Op op;
     op.cause.io = io;
@@ -34,7 +34,7 @@ Status LayerRequests::begin(std::uint64_t io, const IoRequest& request) {
       op.length = selection == 0 ? limits::object_size : 0;
       op.payload = request.payload;
     } else {
-      op.kind = Op::Kind::layer;
+      op.kind = request.kind == IoRequest::Kind::losses ? Op::Kind::loss : Op::Kind::layer;
     }
     if (const std::uint64_t id = context_.ops.insert(std::move(op)); !index_.holds_back(first + i, id)) admit(id);
   }
@@ -76,10 +76,16 @@ bool LayerRequests::prepare_durable(std::uint32_t first, std::uint32_t count) {
 
 bool LayerRequests::admit(std::uint64_t id) {
   const Op& op = *context_.ops.find(id);
-  if (op.kind != Op::Kind::layer && op.kind != Op::Kind::adopt && op.kind != Op::Kind::punch) return false;
+  if (op.kind != Op::Kind::layer && op.kind != Op::Kind::adopt && op.kind != Op::Kind::punch &&
+      op.kind != Op::Kind::loss)
+    return false;
   const std::uint32_t index = op.cause.entry, page = ObjectMap::page_of(index);
   if (!index_.load(page)) {
     index_.wait(page, id);
+    return true;
+  }
+  if (op.kind == Op::Kind::loss) {
+    losses_.describe(id, index);
     return true;
   }
   // Peering may have kept a write that was never acknowledged. The flush that follows must cover it too.
@@ -105,7 +111,10 @@ void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
   layer.own = index_.has_own(index);
   layer.next = ancestors_.target(index_.source(index));
   if (layer.own) layer.present = ~index_.map().object(index).missing;
-  if (const ObjectMap::Object known = index_.map().object(index); known.owner == 0 && known.base == context_.vid) {
+  if (const ObjectMap::Object known = index_.map().object(index); known.awaited != no_node) {
+    // Nobody knows what the lost object covered.
+    layer = durable ? Layer{true, 0, {}, layer.next} : Layer{true, ~Pieces{0}, ~Blocks{}, 0};
+  } else if (known.owner == 0 && known.base == context_.vid) {
     layer.own = true;  // a tombstone: no object, but it hides the ancestors' data
     layer.present = ~Pieces{0};
   } else if (known.lost) {
@@ -121,7 +130,22 @@ void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
   } else {
     layer.held = blocks_of(layer.present);
   }
+  if (index_.has_own(index)) {
+    const LossNote* note = losses_.note_or_wait(index, id);
+    if (!note) return;
+    layer.held = durable ? layer.held & ~note->fillable : layer.held | note->older;
+  }
   context_.finish(id, Status::ok, layer.encode(context_.pool));
+}
+
+// An unreadable block of an ancestor stays with it, and needs no such care.
+Status LayerRequests::objection_to_adopt(std::uint32_t index) const {
+  if (!index_.keeps_sharing(index)) return Status::ok;
+  const cluster::LossRecord* record = context_.recorder.record();
+  const bool is_recorded =
+      index_.entry(index).doubted || (record && record->ranges.has_declared(index)) ||
+      cluster::inherited_doubt(context_.state, *context_.state.find(context_.vid), index) == cluster::Doubt::older;
+  return is_recorded ? Status::damaged : Status::busy;
 }
 
 // The operation is admitted again after each copy. A whole object is copied until nothing is missing. A selection is
@@ -140,6 +164,10 @@ void LayerRequests::adopt(std::uint64_t id, std::uint32_t index) {
   }
   if (context_.state.hidden().contains(context_.vid)) {  // its own reclaim would not notice the new blocks
     context_.finish(id, Status::busy);
+    return;
+  }
+  if (const Status objection = objection_to_adopt(index); objection != Status::ok) {
+    context_.finish(id, objection);
     return;
   }
   const bool is_move = !whole && requests_.find(op.cause.io)->kind ==
@@ -164,7 +192,7 @@ void LayerRequests::adopt(std::uint64_t id, std::uint32_t index) {
 void LayerRequests::punch(std::uint64_t id, std::uint32_t index) {
   Op& op = *context_.ops.find(id);
   if (!index_.has_own(index)) {
-    context_.finish(id, index_.is_lost(index) ? Status::io_error : Status::ok);
+    context_.finish(id, index_.may_have_lost(index) ? Status::io_error : Status::ok);
     return;
   }
   op.kind = Op::Kind::zero;

@@ -37,21 +37,37 @@ std::vector<ObjectMap::Object> ObjectMap::entries_of(const Payload& block, Vid v
   for (const Slice& slice : block) bytes.append(slice.text());
   Reader reader(bytes);
   std::vector<Object> entries(page_entries);
-  for (Object& entry : entries) {
-    entry.owner = reader.u32();
-    entry.missing = reader.u32();
-    if (entry.owner == 0 && entry.missing != 0)
-      entry = entry.missing == limits::lost_entry ? lost_of(vid) : tombstone_of(vid);
-  }
+  for (Object& entry : entries) entry = object_of(IndexEntry::decode(reader, vid), vid);
   return entries;
 }
 
+// An object that turns up for a doubted lost entry may share pieces.
+ObjectMap::Object ObjectMap::object_of(const IndexEntry& entry, Vid vid) {
+  Object object;
+  switch (entry.kind) {
+    case IndexEntry::Kind::none: break;
+    case IndexEntry::Kind::tombstone: object = tombstone_of(vid); break;
+    case IndexEntry::Kind::lost: object = {vid, entry.doubted ? ~Pieces{0} : 0, 0, 0, true}; break;
+    case IndexEntry::Kind::own: object = {vid, entry.missing}; break;
+    case IndexEntry::Kind::foreign: object = {vid % max_vid + 1, entry.missing}; break;
+  }
+  object.doubted = entry.doubted;
+  object.awaited = entry.awaited;
+  return object;
+}
+
+IndexEntry ObjectMap::entry_of(const Object& object, Vid vid) {
+  using Kind = IndexEntry::Kind;
+  if (object.owner == vid && !object.lost) return {Kind::own, object.missing, object.doubted};
+  const Kind kind = object.lost ? Kind::lost : object.owner == 0 && object.base == vid ? Kind::tombstone : Kind::none;
+  return {kind, 0, object.doubted, object.awaited};
+}
+
 std::string ObjectMap::encode_entry(const Object& object) {
+  const Vid vid = object.owner != 0 ? object.owner : object.base != 0 ? object.base : max_vid;
   std::string bytes;
   Writer writer(bytes);
-  const Pieces missing = object.owner == 0 && object.base != 0 ? ~Pieces{0} : object.missing;
-  writer.u32(object.lost ? 0 : object.owner);
-  writer.u32(object.lost ? limits::lost_entry : missing);
+  entry_of(object, vid).encode(writer, vid);
   return bytes;
 }
 
@@ -159,6 +175,8 @@ ObjectMap::Object ObjectMap::object(std::uint32_t index) const {
     object.base = lack.base;
     object.depth = lack.depth;
     object.lost = lack.lost;
+    object.doubted = lack.doubted;
+    object.awaited = lack.awaited;
   }
   return object;
 }
@@ -180,9 +198,11 @@ void ObjectMap::set(Page& page, std::uint32_t index, const Object& object) {
   if (!page.loaded) return;
   if (object.owner != 0 && page.owners.empty()) page.owners.resize(page_entries);
   if (!page.owners.empty()) page.owners[index % page_entries] = object.owner;
-  const bool lacks = object.missing != 0 || object.base != 0 || object.depth != 0 || object.lost;
+  const bool lacks = object.missing != 0 || object.base != 0 || object.depth != 0 || object.lost || object.doubted;
   if (lacks && page.lacks.empty()) page.lacks.resize(page_entries);
-  if (!page.lacks.empty()) page.lacks[index % page_entries] = {object.missing, object.base, object.depth, object.lost};
+  if (!page.lacks.empty())
+    page.lacks[index % page_entries] = {object.missing, object.base,    object.depth,
+                                        object.lost,    object.doubted, object.awaited};
 }
 
 bool ObjectMap::begin_write(std::uint32_t index, std::uint64_t operation) {

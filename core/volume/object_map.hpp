@@ -8,7 +8,7 @@
 // From trim_level on, vid 0 with all pieces missing is a tombstone: the object was trimmed, and reads as zeros whatever
 // the ancestors have. In memory it has no owner, and `base` is the entry whose index holds the tombstone.
 //
-// From lost_entries_level on, vid 0 with limits::lost_entry stands for an object whose blocks are all lost. No replica
+// From lost_entries_level on, a lost entry (core/base/index_entry.hpp) stands for an object whose blocks are all lost. No replica
 // stores it. In memory the VDI is its owner.
 //
 // This class only keeps what is known and who waits for what; the volume reads and writes the blocks. Waiters are the
@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "core/base/ids.hpp"
+#include "core/base/index_entry.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/payload.hpp"
 
@@ -65,6 +66,8 @@ class ObjectMap {
     // or at the owner.
     std::uint32_t depth = 0;
     bool lost = false;
+    bool doubted = false;       // see IndexEntry
+    NodeTag awaited = no_node;  // likewise
     friend bool operator==(const Object&, const Object&) = default;
   };
 
@@ -88,6 +91,9 @@ class ObjectMap {
   // Of a page of the index of `vid` as it is stored. What ancestors have is not known yet.
   static std::vector<Object> entries_of(const Payload& block, Vid vid);
   static std::string encode_entry(const Object& object);
+  // What the index of `vid` stores for an object that it has, or shares.
+  static IndexEntry entry_of(const Object& object, Vid vid);
+  static Object object_of(const IndexEntry& entry, Vid vid);  // what ancestors have is not known yet
   // An answer to IoRequest::Kind::owners: owner, base and depth of each object. What it does not tell is zero.
   static constexpr std::uint32_t answer_size = 12;
   static std::string encode_answer(const std::vector<Object>& objects);
@@ -130,7 +136,8 @@ class ObjectMap {
     Pieces missing = 0;
     Vid base = 0;
     std::uint32_t depth = 0;
-    bool lost = false;
+    bool lost = false, doubted = false;
+    NodeTag awaited = no_node;
   };
   struct Page {
     bool loaded = false, loading = false;

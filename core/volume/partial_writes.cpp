@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
+#include "core/replication/notes.hpp"
 
 namespace sd::volume_detail {
 
@@ -69,10 +70,13 @@ void PartialWrites::read_edges(Key key) {
   }
 }
 
-void PartialWrites::on_edge(const Op::Cause& cause, Status status, const Payload& block) {
+void PartialWrites::on_edge(const Op::Cause& cause, Status status, const Payload& block, bool is_own) {
   const auto at = writes_.find({cause.entry, cause.io});
   if (status != Status::ok) at->second.status = status;
   at->second.edges[cause.part] = joined(block, context_.pool);
+  const std::uint32_t number = (cause.part == 0 ? at->second.begin : at->second.end - block_size) / block_size;
+  at->second.cut.set(number);
+  at->second.inherited[number] = !is_own;
   if (--at->second.reads > 0) return;
   const Write write = std::move(at->second);
   writes_.erase(at);
@@ -91,16 +95,29 @@ void PartialWrites::send(std::uint64_t id, const Write& write) {
   std::ranges::copy(write.edges[0].bytes(), data.mutable_data());
   std::ranges::copy(write.edges[1].bytes(), data.mutable_data() + (data.size() - block_size));
   std::ranges::copy(op.payload.front().bytes(), data.mutable_data() + (op.offset - write.begin));
-  if (context_.code)
+  if (context_.code && !index_.keeps_sharing(index))
     op.needs_pieces = (pieces_of(blocks_of_zeros(write.begin, data)) & index_.shared(index, op.offset, op.length)) != 0;
   if (write.generation != context_.generation || index_.drops(index) || !index_.may_write(op)) {
     waiters_.admit(id);
     return;
   }
+  keep_marks(op, write, data);
   op.offset = write.begin;
   op.length = write.end - write.begin;
   op.payload.front() = std::move(data);
   objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), id);
+}
+
+// The rest of a cut block is as doubtful as it was.
+void PartialWrites::keep_marks(Op& op, const Write& write, const Slice& data) const {
+  const std::uint32_t index = op.cause.entry;
+  if (!index_.keeps_sharing(index)) return;
+  replication::AddMarks& marks = replication::notes::marks_of(op);
+  marks.partial = write.cut;
+  const cluster::Vdi& entry = *context_.state.find(context_.vid);
+  if (index_.entry(index).doubted || cluster::inherited_doubt(context_.state, entry, index) == cluster::Doubt::older)
+    marks.older = write.inherited;
+  if (context_.code) marks.pinned |= blocks_of_zeros(write.begin, data) & write.cut;
 }
 
 }  // namespace sd::volume_detail

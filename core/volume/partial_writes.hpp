@@ -8,6 +8,7 @@
 #include <map>
 #include <vector>
 
+#include "core/base/block_set.hpp"
 #include "core/volume/index.hpp"
 
 namespace sd::volume_detail {
@@ -22,7 +23,8 @@ class PartialWrites {
   bool holds_back(std::uint64_t id, const replication::Op& op);
   // For a write that Index::may_write. False if it needs no widening.
   bool begin(std::uint64_t id, const replication::Op& op);
-  void on_edge(const replication::Op::Cause& cause, Status status, const Payload& block);
+  // `is_own`: the block was the VDI's own.
+  void on_edge(const replication::Op::Cause& cause, Status status, const Payload& block, bool is_own);
   // Continues with the writes that waited for earlier changes.
   void advance();
   void clear() { writes_.clear(); }
@@ -35,6 +37,8 @@ class PartialWrites {
     std::uint64_t generation = 0;  // in which they began
     Status status = Status::ok;
     std::array<Slice, 2> edges;  // the first and the last block, if they were read
+    Blocks cut;                  // those blocks
+    Blocks inherited;            // of `cut`: read from an ancestor
     std::vector<std::uint64_t> held;
 
     [[nodiscard]] bool is_changed_by(const replication::Op& op) const;
@@ -43,6 +47,7 @@ class PartialWrites {
 
   void read_edges(Key key);
   void send(std::uint64_t id, const Write& write);
+  void keep_marks(replication::Op& op, const Write& write, const Slice& data) const;
 
   replication::Context& context_;
   replication::ObjectLog& objects_;

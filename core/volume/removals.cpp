@@ -132,7 +132,9 @@ Removals::Outcome Removals::next_stage(std::uint32_t index, Attempt& attempt) {
   if (!index_.map().loaded(ObjectMap::page_of(index))) return Outcome::later;
   // An attempt whose entry seemed to fail may have left the replicas behind.
   if (index_.is_trimmed(index)) return drop(index, attempt);
-  if (!index_.has_own(index)) return Outcome::keep;
+  if (!index_.has_own(index) || index_.entry(index).doubted) return Outcome::keep;
+  if (const replication::Object* known = objects_.find(Oid::data(context_.vid, index)); known && known->note)
+    return Outcome::keep;
   if (attempt.stage == Stage::mapping) return query(index, attempt);
   if (attempt.stage == Stage::querying) return confirm(index, attempt);
   const replication::Object* object = idle_object(index);

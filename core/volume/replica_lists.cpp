@@ -32,7 +32,7 @@ void ReplicaLists::ask() {
   replication::Op& op = *context_.ops.find(op_);
   op.sent = context_.now;
   // Twice a node's share of what is left of the range.
-  const std::uint64_t left = range_.end - std::min(range_.end, position_of(begin_));
+  const std::uint64_t left = range_.end - std::min(range_.end, position_of(begin_.original()));
   const std::size_t nodes = std::max<std::size_t>(context_.placement.current().record.members.size(), 1);
   const std::uint64_t share = 2 * left * context_.redundancy(begin_).size() / nodes + 16;
   for (const NodeId node : op.waiting_for) {
@@ -90,6 +90,13 @@ bool ReplicaLists::may_be_pending(Oid oid) const {
                              [](const Copy& copy) { return copy.version == Version{}; });
 }
 
+ActingSet ReplicaLists::holders(Oid oid, std::uint64_t before) const {
+  ActingSet nodes;
+  for (const Copy& copy : std::ranges::equal_range(copies_, oid, {}, &Copy::oid))
+    if (copy.version.log_index() < before) nodes.push_back(copy.node);
+  return nodes;
+}
+
 bool ReplicaLists::is_empty(Oid oid) {
   const ActingSet& acting = replicas_of(oid).acting;
   return std::ranges::all_of(std::ranges::equal_range(copies_, oid, {}, &Copy::oid), [&](const Copy& copy) {
@@ -121,7 +128,9 @@ const ReplicaLists::Replicas& ReplicaLists::replicas_of(Oid oid) {
     const auto strip = static_cast<std::uint8_t>(redundancy.coded() ? place % std::ssize(question.places) + 1 : 0);
     question.answers.push_back({node, Version{1, 1}, false, strip});
   }
-  replicas.sufficient = replication::judge(question).outcome == replication::Verdict::Outcome::decided;
+  question.declared_at = context_.state.declared_at;
+  const replication::Verdict verdict = replication::judge(question);
+  replicas.sufficient = verdict.outcome == replication::Verdict::Outcome::decided && !verdict.doubted;
   return replicas;
 }
 

@@ -47,6 +47,8 @@ class ReplicaLists {
   Finding compare(Oid oid);
   peer::Spare spare(Oid oid);  // going by the copies that have the newest version
   bool may_be_pending(Oid oid) const;
+  // The nodes that may have a version of the object from before this log index.
+  ActingSet holders(Oid oid, std::uint64_t before) const;
   // No acting replica lists a copy or data strip of it that has any blocks.
   bool is_empty(Oid oid);
 

@@ -19,7 +19,8 @@ bool Requests::part_done(Io& io, std::uint32_t part, Status status, Payload&& pa
 IoDone Requests::take_answer(std::uint64_t id) {
   Io& io = *ios_.find(id);
   IoDone done{io.ticket, io.status, {}};
-  if (io.status == Status::ok && (io.kind == IoRequest::Kind::read || io.kind == IoRequest::Kind::layers)) {
+  if (io.status == Status::ok &&
+      (io.kind == IoRequest::Kind::read || io.kind == IoRequest::Kind::layers || io.kind == IoRequest::Kind::losses)) {
     done.payload = std::move(io.payload);
     for (auto& part : io.parts)
       done.payload.insert(done.payload.end(), std::make_move_iterator(part.begin()),

@@ -45,6 +45,9 @@ class SharedReads {
   void on_generation() { own_blocks_.on_generation(); }
   void on_peered(std::uint32_t index) { own_blocks_.on_peered(index); }
   void forget(std::uint32_t index) { own_blocks_.forget(index); }
+  void on_ancestors_revised() {
+    for (const std::uint64_t id : shortcuts_.restart()) waiters_.admit(id);
+  }
   // A client's operation, or a write of a copy, has ended.
   void on_ended(const replication::Op& op, Status status);
   void trim();

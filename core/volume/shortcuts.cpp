@@ -81,6 +81,14 @@ void Shortcuts::trim() {
   }
 }
 
+std::vector<std::uint64_t> Shortcuts::restart() {
+  std::vector<std::uint64_t> waiting;
+  for (const auto& [index, search] : searches_)
+    waiting.insert(waiting.end(), search.waiting.begin(), search.waiting.end());
+  clear();
+  return waiting;
+}
+
 void Shortcuts::clear() {
   searches_.clear();
   extents_ = 0;

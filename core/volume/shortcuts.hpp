@@ -28,6 +28,8 @@ class Shortcuts {
   // Forgets some objects if the cache is too large.
   void trim();
   void clear();
+  // Likewise, and returns the operations that waited. No reply to an earlier question may follow.
+  std::vector<std::uint64_t> restart();
 
  private:
   struct Extent {

@@ -36,10 +36,12 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
       shared_reads_(context_, objects_, ancestors_, index_, requests_, *this),
       partial_writes_(context_, objects_, index_, *this),
       entry_barrier_(context_, index_, requests_, *this),
-      layers_(context_, objects_, ancestors_, index_, requests_, shared_reads_),
+      losses_(context_, objects_, index_, shared_reads_),
+      layers_(context_, objects_, ancestors_, index_, requests_, shared_reads_, losses_),
       recovery_(context_, objects_, index_, requests_, *this),
       removals_(context_, objects_, index_, *this),
-      cached_(cache, vid) {
+      cached_(cache, vid),
+      audit_({context_, objects_, index_, *this}, requests_, *this) {
   const auto* vdi = state.find(vid);
   SD_ASSERT(vdi && vdi->owner == self, "a volume is made for a disk that this node owns");
   context_.generation = state.generation(vid);
@@ -71,8 +73,16 @@ void Volume::begin_input(Time now, VolumeEffects& out) {
   context_.notices = &out.notices;
   context_.unreadable = &out.unreadable;
   done_ = &out.done;
+  proposals_ = &out.proposals;
   if (!std::exchange(awake_, true)) out.woken.push_back(context_.vid);
   ancestors_.begin_input(out.asked);
+}
+
+void Volume::follow_losses(Time now) {
+  for (const Oid oid : context_.recorder.take_woken(now)) objects_.on_recorded(oid);
+  if (auto revision = audit_.advance()) proposals_->push_back(std::move(*revision));
+  index_.copies().start_some();
+  if (auto note = context_.recorder.take_proposal(now)) proposals_->push_back(std::move(*note));
 }
 
 void Volume::end_input(Time now) {
@@ -80,6 +90,7 @@ void Volume::end_input(Time now) {
   removals_.advance();
   partial_writes_.advance();
   index_.copies().start_some();
+  if (owner_ && (!context_.recorder.idle() || audit_.runs())) follow_losses(now);
   if (objects_.settling().urgent()) settle();
   objects_.trim([this](Oid oid) { return removals_.needs(oid) && !SD_BUG(evict_under_removal); });
   index_.trim();
@@ -137,6 +148,7 @@ void Volume::begin(std::uint64_t io, IoRequest&& request) {
     case IoRequest::Kind::blocks: ask_for_blocks(io); return;
     case IoRequest::Kind::pages: ask_for_pages(io); return;
     case IoRequest::Kind::layers:
+    case IoRequest::Kind::losses:
     case IoRequest::Kind::adopt:
     case IoRequest::Kind::refill:
     case IoRequest::Kind::punch:
@@ -277,7 +289,8 @@ void Volume::admit(std::uint64_t id) {
   }
   // What is known of an object that is still shared with an ancestor, or was removed, is a copy in the making.
   if (replication::Object* known =
-          index_.names_all_known() && !index_.copies().has(index) ? objects_.find(oid) : nullptr) {
+          op.kind != Op::Kind::create && index_.names_all_known() && !index_.copies().has(index) ? objects_.find(oid)
+                                                                                                 : nullptr) {
     objects_.enqueue(*known, id);
     return;
   }
@@ -286,6 +299,8 @@ void Volume::admit(std::uint64_t id) {
     index_.wait(page, id);
     return;
   }
+  if (op.kind == Op::Kind::create)
+    return index_.has_own(index) ? finish(id, Status::ok, {}) : index_.write_entry(index, id);
   const bool own_only = op.kind == Op::Kind::recall || op.kind == Op::Kind::peer;
   const Pieces shared = own_only    ? 0
                         : op.blocks ? index_.shared(index, 0, limits::object_size)
@@ -294,6 +309,7 @@ void Volume::admit(std::uint64_t id) {
     finish(id, Status::ok, {});
     return;
   }
+  if (shared != 0) index_.avoid_copy(op);
   if (index_.has_own(index) && (shared == 0 || (op.kind == Op::Kind::write && index_.may_write(op)))) {
     if (ancestors_.any() && entry_barrier_.holds_back(id, op)) return;
     if (shared == 0 || !partial_writes_.begin(id, op)) objects_.enqueue(objects_.get(oid), id);
@@ -303,10 +319,12 @@ void Volume::admit(std::uint64_t id) {
   if (lost && op.kind == Op::Kind::read) {
     if (op.blocks) return finish(id, Status::ok, OwnBlocks::all(context_.pool));
     context_.note_unreadable(oid);
+    if (!index_.entry(index).doubted) context_.recorder.suspect(index, index);
     return finish(id, Status::damaged, {});
   }
   // Named by the index first, on all members, and written then: whoever takes over finds whatever may have been seen.
-  if (op.kind == Op::Kind::write || op.kind == Op::Kind::fill || (op.kind == Op::Kind::zero && (shared != 0 || lost))) {
+  if (op.kind == Op::Kind::write || op.kind == Op::Kind::fill ||
+      (op.kind == Op::Kind::zero && (shared != 0 || index_.may_have_lost(index)))) {
     op.entry_flushed = false;
     index_.write_entry(index, id);
     return;
@@ -334,6 +352,10 @@ void Volume::on_ancestor(Time now, std::uint64_t id, Status status, Payload&& pa
   enter(now, out, [&] {
     using Why = Ancestors::Question::Why;
     const auto index = static_cast<std::uint32_t>(question->about);
+    if (ancestors_.is_outdated(*question) && question->why != Why::recall) {
+      if (question->why == Why::layer) return;  // the search has begun again
+      status = Status::not_found;               // as from an ancestor that was deleted: it is retried
+    }
     switch (question->why) {
       case Why::read:
         shared_reads_.on_ancestors_data(question->about, question->from, status, std::move(payload));
@@ -383,7 +405,11 @@ void Volume::answer_map(std::uint64_t id) {
   io.payload.clear();
   if (io.kind == IoRequest::Kind::owners) {
     std::vector<ObjectMap::Object> objects;
-    for (std::uint32_t i = 0; i < count; ++i) objects.push_back(index_.map().object(first + i));
+    for (std::uint32_t i = 0; i < count; ++i) {
+      ObjectMap::Object& object = objects.emplace_back(index_.map().object(first + i));
+      // Children must read through this entry, which may yet get its lost object back.
+      if (object.awaited != no_node && !object.lost) object = {context_.vid, 0, object.owner, object.depth + 1};
+    }
     io.payload.push_back(context_.pool.copy_of(ObjectMap::encode_answer(objects)));
   } else {
     Slice bits = context_.pool.zeros((count + 7) / 8);
@@ -451,7 +477,9 @@ void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {
     case Op::Kind::check: check_.on_reply(id, op, from, reply); return;
     case Op::Kind::inventory:
       if (auto* lists = flush_checks_.lists_of(id)) return lists->on_reply(from, reply);
+      if (auto* lists = audit_.lists_of(id)) return lists->on_reply(from, reply);
       return recovery_.on_inventory(from, reply);
+    case Op::Kind::remains: audit_.on_remains(op, from, std::move(reply)); return;
     case Op::Kind::clear: index_.on_clear_reply(id, op, from, reply); return;
     case Op::Kind::removal: removals_.on_reply(op, from, reply); return;
     default: objects_.on_reply(id, op, from, std::move(reply)); return;
@@ -462,6 +490,12 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   const Op& op = *context_.ops.find(id);
   if (op.by_own_blocks && status == Status::ok && shared_reads_.repeats(id)) return;
   const Op::Cause cause = op.cause;
+  const bool is_own = op.object != nullptr;
+  if (op.kind == Op::Kind::write || op.kind == Op::Kind::zero) {
+    if (cause.purpose == Op::Cause::Purpose::client) audit_.on_change(cause.entry);
+    if (op.change) shared_reads_.forget(cause.entry);
+    if (cause.purpose == Op::Cause::Purpose::audit) cached_.forget();
+  }
   const auto probed = [&, offset = op.offset] {
     return volume_detail::result_of_probe(offset, payload, context_.pool);
   };
@@ -479,7 +513,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::copied_over: index_.copies().on_looked(cause.entry, status, payload); return;
     case Op::Cause::Purpose::probe: shared_reads_.on_probed(cause, status, probed()); return;
     case Op::Cause::Purpose::copy_probe: index_.copies().on_probed(cause.entry, status, probed()); return;
-    case Op::Cause::Purpose::edge: partial_writes_.on_edge(cause, status, payload); return;
+    case Op::Cause::Purpose::edge: partial_writes_.on_edge(cause, status, payload, is_own); return;
     case Op::Cause::Purpose::client: finish_part(cause.io, cause.part, status, std::move(payload)); return;
     case Op::Cause::Purpose::load_page:
       if (!index_.on_page(cause.entry, status, payload) && !SD_BUG(scan_retries_at_once)) recovery_.pause();
@@ -491,6 +525,8 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::drop_entry: index_.on_entry_dropped(cause.entry, status); return;
     case Op::Cause::Purpose::copy_up: index_.copies().on_stored(cause.entry, status); return;
     case Op::Cause::Purpose::removal: removals_.on_mapped(cause.entry, status, payload); return;
+    case Op::Cause::Purpose::note: status == Status::ok ? admit(cause.io) : finish(cause.io, status, {}); return;
+    case Op::Cause::Purpose::audit: audit_.on_done(cause.io, status, std::move(payload)); return;
     case Op::Cause::Purpose::flush:
     case Op::Cause::Purpose::verify: return;
   }
@@ -534,6 +570,7 @@ void Volume::finish_io(std::uint64_t id) {
     return;
   }
   recovery_.on_request_ended(id, ok);
+  audit_.on_request_ended(id, ok);
   if (io.kind == IoRequest::Kind::fill) filling_ = false;
   const std::vector<std::uint32_t> copies = std::move(requests_.find(id)->copies);
   requests_.erase(id);

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/commands.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/peer/message.hpp"
 #include "core/replication/object_log.hpp"
@@ -30,6 +31,7 @@
 #include "core/volume/index.hpp"
 #include "core/volume/io.hpp"
 #include "core/volume/layer_requests.hpp"
+#include "core/volume/loss_audit.hpp"
 #include "core/volume/partial_writes.hpp"
 #include "core/volume/power_watch.hpp"
 #include "core/volume/recovery.hpp"
@@ -45,8 +47,9 @@ struct VolumeEffects {
   std::vector<IoDone> done;
   std::vector<AncestorRequest> asked;  // answers go to on_ancestor()
   std::vector<std::string> notices;
-  std::vector<Oid> unreadable;  // a read or a check has met lost blocks in these
-  std::vector<Vid> woken;       // these need ticks again
+  std::vector<Oid> unreadable;                  // a read or a check has met lost blocks in these
+  std::vector<Vid> woken;                       // these need ticks again
+  std::vector<cluster::CommandBody> proposals;  // as in GatewayEffects
 };
 
 // What a volume leaves to the next one of its VDI at this node.
@@ -117,6 +120,11 @@ class Volume final : private replication::OpOwner,
     return removals_.pending() || recovery_.lists_pending() ||
            (index_.wants_entries() && !SD_BUG(failed_entry_is_done));
   }
+  // Call periodically while the entry has a loss record. Begins an audit if one is due.
+  void audit(Time now, VolumeEffects& out) {
+    if (owner_ && audit_.is_due(now)) enter(now, out, [&] { audit_.begin(); });
+  }
+  bool audits() const { return audit_.runs(); }
   bool recovered() const;
   bool is_clean() const { return owner_ && context_.is_clean(); }
   const std::vector<NodeId>& nearly_full() const { return nearly_full_; }  // ordered; by their last replies
@@ -145,6 +153,7 @@ class Volume final : private replication::OpOwner,
   }
   void begin_input(Time now, VolumeEffects& out);
   void end_input(Time now);
+  void follow_losses(Time now);
   // What others tell the volume.
   void finish(std::uint64_t op, Status status, Payload&& payload) override;
   void restored(Oid oid) override { check_.on_restored(oid); }
@@ -155,6 +164,10 @@ class Volume final : private replication::OpOwner,
     if (oid.is_data()) shared_reads_.on_peered(oid.index());
   }
   void removed(std::uint32_t index, Status status) override { removals_.on_removed(index, status); }
+  void amended(std::uint64_t asker, Status status) override {
+    cached_.forget();
+    audit_.on_done(asker, status, {});
+  }
   void admit(std::uint64_t op) override;
   void answer_map(std::uint64_t io) override;
   void fail_map(std::uint64_t io, Status status) override { finish_part(io, 0, status, {}); }
@@ -162,7 +175,10 @@ class Volume final : private replication::OpOwner,
   void look(std::uint32_t index) override { shared_reads_.ask(index, replication::Op::Cause::Purpose::copied_over); }
   void start_flush(std::uint64_t io) override;
   void fail_flush(std::uint64_t io, Status status) override { finish_part(io, 0, status, {}); }
-  void dropped(std::uint64_t io, Status status) override { finish_part(io, 0, status, {}); }
+  void dropped(std::uint64_t io, Status status) override {
+    audit_.on_change();
+    finish_part(io, 0, status, {});
+  }
 
   void begin(std::uint64_t io, IoRequest&& request);
   void ask_for_blocks(std::uint64_t io);
@@ -202,10 +218,12 @@ class Volume final : private replication::OpOwner,
   volume_detail::SharedReads shared_reads_;
   volume_detail::PartialWrites partial_writes_;
   volume_detail::EntryBarrier entry_barrier_;
+  volume_detail::LossView losses_;
   volume_detail::LayerRequests layers_;
   volume_detail::DiskRecovery recovery_;
   volume_detail::Removals removals_;
   volume_detail::CachedReads cached_;
+  volume_detail::LossAudit audit_;
   std::vector<std::uint32_t> copies_to_flush_;
   std::vector<NodeId> nearly_full_;
   bool spares_reserve_ = false;  // as of this log index:
@@ -215,7 +233,8 @@ class Volume final : private replication::OpOwner,
   bool awake_ = false;
   bool at_ranges_level_ = false;  // since this generation began
   Time next_tick_ = never, used_at_ = 0;
-  std::vector<IoDone>* done_ = nullptr;  // of the input being handled
+  std::vector<IoDone>* done_ = nullptr;                     // of the input being handled
+  std::vector<cluster::CommandBody>* proposals_ = nullptr;  // likewise
 };
 
 }  // namespace sd

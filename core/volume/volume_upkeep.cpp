@@ -26,6 +26,7 @@ void Volume::give_up() {
   requests_.drop(Status::stale, *done_);
   recovery_.on_generation();
   flush_checks_.clear();
+  audit_.abandon();
   context_.ops = SlotTable<Op>(context_.ops.last_use());
   objects_.clear();
   index_.clear();
@@ -53,6 +54,12 @@ void Volume::on_state(Time now, VolumeEffects& out) {
   const bool replaced = vdi && vdi->created_index != created_index_ && !SD_BUG(volume_outlives_entry);
   if (!vdi || vdi->deleting || vdi->owner != context_.self || replaced) return enter(now, out, [&] { give_up(); });
   ancestors_.on_state();
+  audit_.on_state();
+  if (ancestors_.take_revision())
+    enter(now, out, [&] {
+      cached_.forget();
+      shared_reads_.on_ancestors_revised();
+    });
   const bool broken = vdi->owner_since > context_.generation || !context_.is_up(context_.self);
   if (broken) objects_.on_break();
   if (context_.unflushed.carries_any() && state.level >= ranges_level &&
@@ -94,6 +101,7 @@ void Volume::begin_generation(std::uint64_t generation, bool unbroken) {
   context_.told_below_floor = false;
   recovery_.on_generation();
   check_.on_generation();
+  audit_.abandon();
   removals_.on_generation();
   shared_reads_.on_generation();
   objects_.on_generation(unbroken ? before : 0);
@@ -119,7 +127,7 @@ void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
 
 bool Volume::is_busy() const {
   return context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() || !flush_checks_.idle() ||
-         objects_.settling().wanted() || index_.wants_entries();
+         objects_.settling().wanted() || index_.wants_entries() || audit_.runs() || !context_.recorder.idle();
 }
 
 bool Volume::rests() const {
@@ -201,7 +209,9 @@ void Volume::repeat_operations() {
       case Op::Kind::flush: flushes_.send(id, op); return;
       case Op::Kind::inventory:
         if (auto* lists = flush_checks_.lists_of(id)) return lists->ask();
+        if (auto* lists = audit_.lists_of(id)) return lists->ask();
         return recovery_.repeat_inventory();
+      case Op::Kind::remains: audit_.repeat_remains(op); return;
       case Op::Kind::clear: index_.repeat_clear(id, op); return;
       case Op::Kind::check: check_.repeat(id, op); return;
       case Op::Kind::removal: removals_.repeat(op); return;

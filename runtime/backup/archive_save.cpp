@@ -42,6 +42,7 @@ struct Subject {
   const Subject* base = nullptr;        // one that is saved before and shares data with it
   std::vector<std::uint64_t> pages;     // those that may have objects
   bool gone = false;                    // somebody has deleted it meanwhile
+  bool is_revised = false;              // a loss may have changed what `before` was read from
 };
 
 std::vector<std::uint64_t> pages_with_data(const Context& context, const Subject& subject) {
@@ -67,6 +68,15 @@ Level format_level(VdiClient& client) try {
   return client.report<client::UpgradeReport>(client::UpgradeStatus{}).level;
 } catch (const NotSupported&) {
   return first_level;
+}
+
+// A save must not mix what a snapshot read as before and after a loss.
+void expect_unrevised(VdiClient& client, const Subject& subject) try {
+  if (find_vdi(client, subject.snapshot).revision != subject.entry.revision)
+    throw CommandError(exit_code::not_now, "a loss or its repair has changed VDI '" + subject.saved.name +
+                                               "' during the save; save it again");
+} catch (const CommandError& error) {
+  if (error.code != exit_code::missing) throw;
 }
 
 class Saving {
@@ -153,8 +163,9 @@ void Saving::compare_with_earlier(const Subject& subject, std::uint64_t number, 
   const auto stored = archive_.inspect(contents_of(page), scrutiny);
   for (std::size_t i = 0; i < page.size(); ++i)
     if (stored[i] && (chains_ || stored[i]->deeper.empty()))
-      kept.push_back({page[i].index, before.exact_sources ? page[i].source : 0, *stored[i]});
+      kept.push_back({page[i].index, before.exact_sources && !subject.is_revised ? page[i].source : 0, *stored[i]});
   recognise(found, subject.saved.size, kept, before.saved.size);
+  if (subject.is_revised) return;
   for (Found& each : found) {
     const auto at = std::ranges::lower_bound(page, each.object.index, {}, &SavedObject::index);
     if (each.known || at == page.end() || at->index != each.object.index) continue;
@@ -254,6 +265,7 @@ void Saving::save(Subject& subject, const ProgressMeter& progress) {
     }
     disk.pages.emplace(number, write_page(archive_, page, like, chains_));
   }
+  expect_unrevised(client_, subject);
   // Reads go by name. If the tag has passed to another snapshot, they have returned a mix of the two.
   if (disk.tag().empty())
     expect_still_there(client_, subject.entry);
@@ -346,6 +358,22 @@ void relate(std::vector<Subject>& subjects, const std::vector<client::VdiTreeNod
   }
 }
 
+// Both the sources and the changes since the earlier save assume that snapshots never change.
+bool is_revised_since(VdiClient& client, const SavedDisk& before, std::uint64_t revision) try {
+  if (before.revision != revision || before.snapshot.empty()) return before.revision != revision;
+  return find_vdi(client, before.snapshot.substr(0, before.snapshot.rfind("?id="))).revision != revision;
+} catch (const CommandError& error) {
+  if (error.code != exit_code::missing) throw;
+  return false;
+}
+
+void note_losses(const Context& context, VdiClient& client, Subject& subject) {
+  subject.saved.revision = subject.entry.revision;
+  subject.is_revised = subject.before && is_revised_since(client, subject.before->saved, subject.entry.revision);
+  if (subject.entry.loss.has_older)
+    context.warn("VDI '" + subject.saved.name + "' may have older data than its earlier saves; see `dog vdi loss`");
+}
+
 // What there is to know about it, once it is frozen. False: it is gone.
 bool describe(VdiClient& client, Subject& subject) try {
   auto entry = find_vdi(client, subject.snapshot);
@@ -384,6 +412,7 @@ void store_subjects(const Context& context, VdiClient& client, Archive& archive,
                     Cuts* cuts, Save& save, std::int64_t verify_every_s) {
   const auto tree = vdi_tree(client);
   relate(subjects, tree);
+  for (Subject& subject : subjects) note_losses(context, client, subject);
   std::map<Vid, std::uint64_t> frozen;
   for (const auto& node : tree)
     if (node.snapshot) frozen[node.vid] = node.order;

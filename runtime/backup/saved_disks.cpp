@@ -30,6 +30,7 @@ json as_json(const SavedDisk& disk) {
   for (const auto& [number, page] : disk.pages) out["pages"].push_back({number, to_text(page)});
   if (!disk.attributes.empty()) out["attributes"] = disk.attributes;
   if (!disk.snapshot.empty()) out["snapshot"] = disk.snapshot;
+  if (disk.revision != 0) out["revision"] = disk.revision;
   add_settings(out, disk.settings);
   if (disk.clients) {
     out["clients"] = json::array();
@@ -75,6 +76,7 @@ SavedDisk disk_from(const nlohmann::json& in) {
   if (!settings) throw senseless("a setting of " + disk.name);
   disk.settings = *settings;
   disk.snapshot = in.value("snapshot", "");
+  if (in.contains("revision")) disk.revision = number_from(in, "revision", UINT64_MAX);
   if (in.contains("attributes")) in["attributes"].get_to(disk.attributes);
   if (in.contains("clients")) {
     auto& clients = disk.clients.emplace();

@@ -35,7 +35,8 @@ struct SavedDisk {
   std::optional<std::vector<client::GrantEntry>> clients;  // who may use it; none: it has no list
   std::map<std::uint64_t, Content> pages;                  // of its objects; empty ones are left out
   VdiSettings settings{};
-  std::string snapshot{};  // the bound name of what was saved, if that stays in the cluster
+  std::string snapshot{};      // the bound name of what was saved, if that stays in the cluster
+  std::uint64_t revision = 0;  // VdiEntry::revision of that
 
   std::string disk() const { return name.substr(0, name.find('@')); }
   std::string tag() const { return name.size() == disk().size() ? "" : name.substr(disk().size() + 1); }

@@ -124,6 +124,9 @@ BackupResult back_up_vdi(const Context& context, VdiClient& client, const Backup
                          fmt::format("an incremental backup needs a snapshot: {}",
                                      shell_command("dog vdi backup", {disk + "@TAG"}, {"--since", arguments.since})));
     const auto before = find_vdi(client, disk + "@" + arguments.since);
+    if (before.is_revised)
+      throw CommandError(exit_code::failed, "a loss may have changed '" + before.name +
+                                                "' since it was backed up; take a full backup of a new snapshot");
     about["since"] = as_json(mark_of(client, before));
     since = {before.name, before.size};
     sources.push_back(before);

@@ -84,7 +84,8 @@ std::expected<DriveOptions, std::string> plug_options(const std::string& path, c
     options.image_bytes = setup.size;
   }
   options.wipe = setup.wipe;
-  options.occasion = DriveOptions::Occasion::plug;
+  options.occasion = setup.salvage ? DriveOptions::Occasion::salvage : DriveOptions::Occasion::plug;
+  if (setup.salvage && !device && !has_identity(path)) return std::unexpected(path + " holds no store");
   options.timeout = std::chrono::seconds(1);  // a drive that was just unplugged may not be closed yet
   return options;
 }

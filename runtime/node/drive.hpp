@@ -21,7 +21,7 @@ struct DriveOptions {
   std::uint64_t image_bytes = 0;             // of an extent store in a directory; 0: its own, or by the free space
   std::uint64_t journal_bytes = 256u << 20;  // of a new extent store
   std::string disk_key = {};                 // the key file; empty: no encryption
-  enum class Occasion : std::uint8_t { first_start, restart, plug } occasion = Occasion::restart;
+  enum class Occasion : std::uint8_t { first_start, restart, plug, salvage } occasion = Occasion::restart;
   bool wipe = false;                                            // whatever the drive holds
   std::vector<std::string> wipe_ids = {};                       // only the contents that a refusal has named so
   std::chrono::milliseconds timeout = std::chrono::seconds(5);  // for another process to release the drive

@@ -109,6 +109,8 @@ std::expected<Drive, std::string> open_extent_device(const std::string& path, co
   if (!opened) return std::unexpected(opened.error());
   ExtentImage& image = **opened;
   const auto has_store = examine_device(image, options.occasion);
+  if (options.occasion == Occasion::salvage && !has_store.value_or(false))
+    return std::unexpected(has_store ? path + " holds no store" : has_store.error());
   if (!has_store)
     if (auto ok = may_wipe(image, options); !ok)
       return std::unexpected(fmt::format("{}; to destroy its contents, {}", has_store.error(), ok.error()));

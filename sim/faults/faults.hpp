@@ -38,6 +38,7 @@ class Faults {
   bool on_timer(MachineId machine);  // false: that machine is not its own
   void heal_all();                   // ends every fault, starts every node
   void all_lose_power(Time longest_outage);
+  void acknowledge_doubts();
   std::uint32_t bad_disk() const { return bad_disk_; }
   // With break_plan: a loss was allowed that the cluster need not survive.
   bool exceeded_plan() const { return exceeded_plan_; }

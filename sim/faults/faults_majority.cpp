@@ -88,4 +88,17 @@ void Faults::go_on_alone(Active& fault) {
   keep(FaultClass::lose_majority, fault.targets, 0, milliseconds(200));
 }
 
+// The founder may have restarted. It then cannot know that the lost nodes served no more, and records that.
+void Faults::acknowledge_doubts() {
+  if (lost_group_ == 0) return;
+  const cluster::State& state = world_.newest_state();
+  for (const auto& [vid, record] : state.losses)
+    if (const cluster::LossRanges& ranges = record.ranges; ranges.all() == ranges.older && ranges.lost.empty() &&
+                                                           ranges.damaged.empty() && ranges.suspect.empty() &&
+                                                           record.acknowledged_at == 0 && record.is_counted()) {
+      order(cluster::AcknowledgeLoss{state.find(vid)->disk()});
+      return;
+    }
+}
+
 }  // namespace sd::sim

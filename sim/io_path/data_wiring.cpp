@@ -56,6 +56,7 @@ bool DataWiring::take_effects(DataNode& at) {
   for (const IoDone& done : std::exchange(at.fx.done, {})) on_done(done);
   for (auto& command : std::exchange(at.fx.proposals, {})) on_proposal(at, std::move(command));
   at.fx.volume.unreadable.clear();
+  for (auto& command : std::exchange(at.fx.volume.proposals, {})) on_proposal(at, std::move(command));
   for (const std::string& notice : std::exchange(at.fx.volume.notices, {})) {
     last_notice_ = "node " + std::to_string(at.id) + ": " + notice;
     tell([&] { return last_notice_; });

@@ -858,17 +858,25 @@ void SimDisk::restore(const Image& image, bool keep_cluster_log) {
   ++stats_.metadata_damage;
   durability.disable();
   ++stats_.injected_errors;
-  const auto add = [&](FileId id, const Image::Content& content) {
-    File& file = files_[id];
-    file.created = ++stamp_;
-    file.entry_durable = true;
-    file.size = file.durable_size = content.size;
-    for (const auto& [number, bytes] : content.pages) file.pages[number].current = copy_page(bytes);
-  };
   for (const auto& [id, content] : image.files)
-    if (id.kind != FileKind::raft) add(id, content);
+    if (id.kind != FileKind::raft) add_file(id, content);
   for (const auto& [id, content] : (current ? *current : image).files)
-    if (id.kind == FileKind::raft) add(id, content);
+    if (id.kind == FileKind::raft) add_file(id, content);
+}
+
+void SimDisk::add_copy(const Image& image, std::uint8_t from, std::uint8_t number) {
+  wipe(number);
+  if (const auto drive = image.drives.find(from); drive != image.drives.end()) drives_[number] = drive->second;
+  for (const auto& [id, content] : image.files)
+    if (id.disk == from) add_file({id.kind, id.strip, id.id, number}, content);
+}
+
+void SimDisk::add_file(FileId id, const Image::Content& content) {
+  File& file = files_[id];
+  file.created = ++stamp_;
+  file.entry_durable = true;
+  file.size = file.durable_size = content.size;
+  for (const auto& [number, bytes] : content.pages) file.pages[number].current = copy_page(bytes);
 }
 
 bool SimDisk::spoil_page(FileKind kind) {

@@ -119,6 +119,8 @@ class SimDisk {
   struct Image;
   std::shared_ptr<const Image> image() const;
   void restore(const Image& image, bool keep_cluster_log = false);
+  // Drive `number` becomes a copy of drive `from` of the image.
+  void add_copy(const Image& image, std::uint8_t from, std::uint8_t number);
 
   std::uint64_t used() const;  // of `config.capacity`, which extents are no part of
   std::uint64_t used(FileKind kind) const;
@@ -247,6 +249,7 @@ class SimDisk {
   void note_damage(FileId file);
   Status write_elsewhere(DiskOp& op);
   Status perform_write(const DiskOp& op, Range range = everything);
+  void add_file(FileId id, const Image::Content& content);
   void perform_remove(FileId id);
   void begin_sync(File& file, std::uint32_t slot);
   void end_sync(FileId id, bool ok);

@@ -505,6 +505,7 @@ void NodeMachine::after_step(unsigned kind, ShardIndex index) {
     if (steps_ % check_extents_every == 0) check_extents();
     world_.checkers->after_step(*this, steps_);
   }
+  if (!node_->fatal().empty() && !world_.restarts_after_exits) return die(false);
   if (!node_->fatal().empty()) {
     const bool removed =
         node_->fatal().contains("does not know the node") && !world_.newest_state().member(standing().id);

@@ -55,6 +55,11 @@ class NodeMachine final : public Host {
   // Plugged drives that the node has not been seen to use.
   const std::set<std::uint8_t>& unconfirmed_plugs() const { return unconfirmed_plugs_; }
   static std::string drive_path(std::uint32_t number) { return "/disk" + std::to_string(number); }
+  // For a salvage: a drive of any machine.
+  static std::string drive_path(MachineId of, std::uint32_t number) {
+    return "/" + std::to_string(of) + drive_path(number);
+  }
+  void set_disks_only(bool only) { options_.disks_only = only; }
   void forget_seeds() { options_.seeds.clear(); }
   // Another address and other seeds. The process must not run, and have no UDP transport.
   void renumber(const Endpoint& address, std::vector<Endpoint> seeds) {

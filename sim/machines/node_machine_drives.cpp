@@ -56,6 +56,13 @@ void NodeMachine::open_drive(std::uint8_t number) {
 
 // The operator also adds it to the command line.
 void NodeMachine::attach(const Effects::Attach& drive) {
+  if (drive.setup.salvage) {
+    const bool is_own = drive.path.starts_with("/disk");
+    const SimDisk& source = is_own ? disk : world_.nodes[std::stoul(drive.path.substr(1))]->disk;
+    disk.add_copy(*source.image(), static_cast<std::uint8_t>(drive.path.back() - '0'), drive.number);
+    node_->use_extents(drive.number, disk.extents(drive.number));
+    return node_->on_attached(local(now()), drive.number, {}, effects_);
+  }
   SD_ASSERT(drive.number == drives(), "a plugged drive keeps its number at the next start");
   options_.disks.push_back({drive_path(drive.number), {}});
   unconfirmed_plugs_.insert(drive.number);

@@ -10,7 +10,7 @@ std::string error_of(const Reply& reply) {
   return {};
 }
 
-Caller::Caller(Context& context, World& world)
+Caller::Caller(Scheduler& context, World& world)
     : context_(context), world_(world), id_(world.network.add_machine()), buffer_(64u << 10) {
   world.network.process_started(id_, this);
 }

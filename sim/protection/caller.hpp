@@ -7,7 +7,7 @@
 
 #include "core/api/protocol.hpp"
 #include "core/compat/report.hpp"
-#include "sim/protection/context.hpp"
+#include "sim/scheduler.hpp"
 
 namespace sd::sim::protection {
 
@@ -27,7 +27,7 @@ class Caller final : public Host {
  public:
   static constexpr Time timeout = seconds(4);
 
-  Caller(Context& context, World& world);
+  Caller(Scheduler& context, World& world);
   // `body` is an encoded request. `done` is called once, from a timer.
   void send(MachineId node, std::string_view body, OnReply done);
   void drop_all() { calls_.clear(); }
@@ -49,7 +49,7 @@ class Caller final : public Host {
   };
   void finish(StreamId stream, Reply reply);
 
-  Context& context_;
+  Scheduler& context_;
   World& world_;
   MachineId id_;
   StreamId last_stream_ = 0;

@@ -8,14 +8,15 @@
 
 #include "sim/protection/counts.hpp"
 #include "sim/protection/plan.hpp"
+#include "sim/scheduler.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim::protection {
 
-class Context {
+class Context : public Scheduler {
  public:
   Context(std::uint64_t seed, const Names& words, TraceSink* trace_sink)
-      : decisions(seed), plan(draw_plan(decisions, words)), sink(trace_sink) {}
+      : Scheduler(trace_sink), decisions(seed), plan(draw_plan(decisions, words)) {}
 
   std::uint64_t below(std::uint64_t bound) { return decisions.choose(Site::operate, bound); }
   bool one_in(std::uint64_t odds) { return below(odds) == 0; }
@@ -23,7 +24,6 @@ class Context {
     return *std::next(std::begin(range), static_cast<std::ptrdiff_t>(below(std::size(range))));
   }
 
-  void after(Time delay, std::function<void()> action) { timers.emplace(now + delay, std::move(action)); }
   // At random intervals of this mean length, until the faults end.
   void during_faults(Time mean_gap, const std::function<void()>& action) {
     after(1 + below(2 * mean_gap), [this, mean_gap, action] {
@@ -34,21 +34,11 @@ class Context {
   }
 
   void count(Count what, std::uint64_t amount = 1) { counts[static_cast<std::size_t>(what)] += amount; }
-  void trace(std::string_view lane, std::string_view text) const {
-    if (sink) sink->line(now, lane, text);
-  }
-  void fail(const std::string& what, Violation::Class kind = Violation::Class::safety) {
-    if (!violation) violation = {kind, what};
-  }
 
   Decisions decisions;
   const Plan plan;
-  TraceSink* const sink;
-  Time now = 0;
   bool healed = false;
-  std::multimap<Time, std::function<void()>> timers;
   std::vector<std::uint64_t> counts = std::vector<std::uint64_t>(std::size(count_names));
-  std::optional<Violation> violation;
 };
 
 inline std::string ms_text(Time time) { return std::to_string(time / milliseconds(1)) + " ms"; }

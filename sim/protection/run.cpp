@@ -65,17 +65,8 @@ class TwoClusters {
   void pass(Time length) {
     bool over = false;
     context_.after(length, [&] { over = true; });
-    World &a = a_.site.world, &b = b_.site.world;
-    while (!over && !failed()) {
-      World& next = a.events.next_at() <= b.events.next_at() ? a : b;
-      a.now = b.now = context_.now = std::min(next.events.next_at(), context_.timers.begin()->first);
-      a.network.set_now(context_.now);
-      b.network.set_now(context_.now);
-      if (next.events.next_at() == context_.now)
-        next.step();
-      else
-        context_.timers.extract(context_.timers.begin()).mapped()();
-    }
+    const std::array worlds{&a_.site.world, &b_.site.world};
+    while (!over && !failed()) context_.step(worlds);
   }
 
   // Until `obstacle` returns nothing.

@@ -163,8 +163,10 @@ void check_one(const Options& options, Client& client, const std::string& name) 
     if (error.code != exit_code::missing) throw;  // the results still hold if it was renamed meanwhile
   }
   add_space_causes(options, client, listing);
+  const client::LossSummary& loss = listing.vdis.front().loss;
   if (options.json) {
     json out = as_json(all);
+    out["loss"] = loss_json(loss);
     add_health(out, listing, listing.vdis.front());
     for (const Checked& each : checked) out["parts"].push_back(as_json(each));
     fmt::print("{}\n", out.dump(2));
@@ -172,9 +174,12 @@ void check_one(const Options& options, Client& client, const std::string& name) 
     print_table(options, checked);
     const std::string degraded = health_text(listing, listing.vdis.front());
     print_advice(checked, degraded.empty() ? "see `dog cluster check`" : "the VDI is " + degraded);
-    if (all.good()) fmt::print("{}\n", toned(Tone::good, "Every copy is good."));
+    if (loss.has_older)
+      fmt::print("{}: parts may be older data; `dog vdi loss` lists them\n", toned(Tone::bad, "error"));
+    else if (all.good())
+      fmt::print("{}\n", toned(Tone::good, "Every copy is good."));
   }
-  if (!all.good()) throw CommandError(exit_code::unhealthy, "");
+  if (!all.good() || loss.has_older) throw CommandError(exit_code::unhealthy, "");
 }
 
 // --- The cluster
@@ -183,6 +188,17 @@ bool healthy(const client::CheckReport& report) { return std::ranges::none_of(re
 
 constexpr std::string_view severity_names[] = {"note", "warning", "error"};
 
+json as_json(const std::vector<client::Remedy>& remedies) {
+  json out = json::array();
+  for (const client::Remedy& remedy : remedies)
+    out.push_back({{"action", remedy.action},
+                   {"node", remedy.node == 0 ? json() : json(id_text(remedy.node))},
+                   {"subject", text_or_null(remedy.subject)},
+                   {"command", text_or_null(remedy.command())},
+                   {"gives_up_data", remedy.gives_up_data()}});
+  return out;
+}
+
 json as_json(const client::CheckReport& report) {
   json findings = json::array();
   for (const auto& finding : report.findings)
@@ -190,7 +206,8 @@ json as_json(const client::CheckReport& report) {
                         {"severity", severity_names[static_cast<std::size_t>(finding.severity)]},
                         {"node", finding.node.empty() ? json() : json(finding.node)},
                         {"pool", finding.subject.pool().empty() ? json() : json(finding.subject.pool())},
-                        {"text", finding.text}});
+                        {"text", finding.text},
+                        {"remedies", as_json(finding.remedies)}});
   return findings;
 }
 
@@ -272,7 +289,9 @@ void check_cluster(const Options& options, Client& client, const std::string& po
     }
     report = findings_for(options, client, pool);
   }
-  if (std::ranges::any_of(report.findings, [](const auto& finding) { return finding.code == "BLOCKS_LOST"; }))
+  if (std::ranges::any_of(report.findings, [](const auto& finding) {
+        return finding.code == "BLOCKS_LOST" || finding.code == "DATA_LOST";
+      }))
     add_catalog_findings(options, client, report);
   const bool well = healthy(report) && std::ranges::all_of(disks, &Checked::good);
   if (options.json) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "apps/dog/disaster/exposure.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/base/level.hpp"
 
@@ -14,7 +15,8 @@ namespace force {
 
 struct Arguments {
   std::vector<std::string> nodes;
-  bool yes = false, damaged = false, own_log = false;
+  bool damaged = false;
+  ForceOptions force;
 };
 
 void add_once(std::vector<std::uint64_t>& nodes, NodeId id) {
@@ -78,7 +80,8 @@ std::string warning_of(Client& client, const client::ClusterReport& cluster, con
   return text;
 }
 
-void print_result(const Options& options, const client::ClusterReport& cluster, const client::DeclareLoss& loss) {
+void print_result(const Options& options, const client::ClusterReport& cluster, const client::DeclareLoss& loss,
+                  const std::vector<client::Exposure>& exposure) {
   std::size_t drives = 0;
   json nodes = json::array(), drives_of = json::array();
   for (const NodeId id : loss.nodes) nodes.push_back(entry_of(cluster, id).address);
@@ -87,11 +90,15 @@ void print_result(const Options& options, const client::ClusterReport& cluster, 
     drives_of.push_back(entry_of(cluster, missing.node).address);
   }
   if (options.json)
-    return fmt::print("{}\n",
-                      json({{"given_up", nodes}, {"new_configuration", false}, {"drives_of", drives_of}}).dump(2));
+    return fmt::print("{}\n", json({{"given_up", nodes},
+                                    {"new_configuration", false},
+                                    {"drives_of", drives_of},
+                                    {"affected", exposure_json(exposure)}})
+                                  .dump(2));
   if (!nodes.empty()) fmt::print("{} declared lost.\n", counted(nodes.size(), "node is", "nodes are"));
   if (drives > 0) fmt::print("{} declared lost.\n", counted(drives, "drive is", "drives are"));
   if (nodes.empty() && drives == 0) fmt::print("The damaged copies are accepted.\n");
+  if (!exposure.empty()) fmt::print("When recovery has finished, `dog vdi loss` lists what is lost.\n");
 }
 
 void run(const Options& options, Client& client, const Arguments& arguments) {
@@ -100,7 +107,7 @@ void run(const Options& options, Client& client, const Arguments& arguments) {
     throw CommandError(exit_code::not_now,
                        "nodes that are down may have intact copies; start them, or run the command without --damaged "
                        "and without naming nodes to continue without a majority");
-  if (cluster.leader == 0) return replace_log(options, client, cluster, arguments.own_log, arguments.yes);
+  if (cluster.leader == 0) return replace_log(options, client, cluster, arguments.force);
   const bool by_name = client.report<client::NodeReport>(client::NodeDetail{}).stored_level >= disasters_level;
   if (!by_name && !arguments.nodes.empty())
     throw CommandError(exit_code::failed, "naming what is lost needs format level 6; run `dog upgrade finalize`");
@@ -109,12 +116,16 @@ void run(const Options& options, Client& client, const Arguments& arguments) {
   // An older level gives up every node that is down.
   for (const client::NodeEntry& node : cluster.nodes)
     if (!by_name && !node.up && node.placed && node.vnodes > 0) add_once(loss.nodes, node.id);
-  confirm_loss(warning_of(client, cluster, loss), arguments.yes);
+  const auto exposure = by_name ? exposure_of(options, client, cluster, loss) : std::vector<client::Exposure>{};
+  const bool has_preview = by_name && (!loss.nodes.empty() || !loss.drives.empty());
+  confirm_loss(warning_of(client, cluster, loss) + (has_preview ? "\n\n" + exposure_text(exposure) : ""),
+               arguments.force.yes);
+  if (has_preview && arguments.force.yes && !options.json) fmt::print("{}\n", exposure_text(exposure));
   if (by_name)
     client.call(loss);
   else
     client.call(client::RecoverForce{});
-  print_result(options, cluster, loss);
+  print_result(options, cluster, loss, exposure);
 }
 
 }  // namespace force
@@ -125,11 +136,13 @@ void add_force_command(CLI::App& recover, const Options& options, Client& client
   sub->footer(examples({{"dog cluster recover force", "shows what would be declared lost, and asks"},
                         {"dog cluster recover force node3", "only node3, or if it is up, its missing drives"}}));
   sub->add_option("NODE", arguments->nodes, "Only these nodes; of one that is up, its missing drives");
-  sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");
+  sub->add_flag("--yes", arguments->force.yes, "Do not ask for confirmation");
   sub->add_flag("--damaged", arguments->damaged,
                 "With all nodes up, accept what damaged journals or metadata have lost");
-  sub->add_flag("--own-log", arguments->own_log,
+  sub->add_flag("--own-log", arguments->force.own_log,
                 "Without a majority, continue from the contacted node's cluster log instead of the newest");
+  sub->add_flag("--were-cut-off", arguments->force.were_cut_off,
+                "Without a majority: the lost nodes may have served after the survivors lost contact with them");
   sub->callback([&options, &client, arguments] { force::run(options, client, *arguments); });
 }
 

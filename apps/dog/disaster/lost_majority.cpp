@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <thread>
+#include <tuple>
 
 #include "apps/dog/disaster/force.hpp"
 #include "core/base/level.hpp"
@@ -23,6 +24,11 @@ void expect_no_majority(const Survivor& survivor) {
                                                " reaches it. Repair the network of the contacted node");
 }
 
+// A node that has lost its log, and has no copy of it, cannot tell.
+bool is_of_group(const client::NodeReport& node, std::uint64_t group) {
+  return node.group == group || (node.has_lost_log && node.group == 0);
+}
+
 // The others of the same Raft group that reply. A node that has restarted may know only some addresses.
 std::vector<Survivor> find_others(const Options& options, const client::NodeReport& own) {
   std::vector<Survivor> others;
@@ -34,7 +40,7 @@ std::vector<Survivor> find_others(const Options& options, const client::NodeRepo
       if (asked.size() < 2 * limits::max_members && runtime::split_address(address, {}) && asked.insert(address).second)
         round.nodes.push_back({.address = std::move(address), .up = true});
     for (Survivor& answer : ask_all_nodes<client::NodeReport>(options, round, client::NodeDetail{})) {
-      if (!answer.report || (answer.report->open && answer.report->group != own.group)) continue;
+      if (!answer.report || (answer.report->open && !is_of_group(*answer.report, own.group))) continue;
       if (!found.insert(answer.report->id).second) continue;
       expect_no_majority(answer);
       answer.node.id = answer.report->id;
@@ -45,10 +51,20 @@ std::vector<Survivor> find_others(const Options& options, const client::NodeRepo
   return others;
 }
 
-std::string warning_of(Client& client, const client::ClusterReport& cluster, const std::string& founder,
+std::vector<std::string> not_found(const client::NodeReport& newest, const std::vector<Survivor>& all) {
+  std::vector<std::string> missing = newest.known_nodes;
+  for (const Survivor& each : all) {
+    std::erase(missing, each.node.address);
+    std::erase(missing, each.report->address);
+  }
+  return missing;
+}
+
+std::string warning_of(Client& client, const std::vector<std::string>& missing, const std::string& founder,
                        std::size_t others, bool others_rejoin) {
-  std::string text = "No majority of the voters is reachable. These are missing:";
-  for (const std::string& address : cluster.waits_for) text += "\n  " + client.names().text(address);
+  std::string text = missing.empty() ? "No majority of the voters has a cluster log."
+                                     : "No majority of the voters is reachable. These are missing:";
+  for (const std::string& address : missing) text += "\n  " + client.names().text(address);
   text += fmt::format(
       "\n\n{} will continue with a new cluster log.\n"
       "  - Recent changes to VDIs, owners and members that it has not received are lost.\n",
@@ -80,25 +96,32 @@ std::vector<std::string> await_survivors(const Options& options, Client& founder
 
 }  // namespace lost_majority
 
-void replace_log(const Options& options, Client& client, const client::ClusterReport& cluster, bool own_log, bool yes) {
+void replace_log(const Options& options, Client& client, const client::ClusterReport& cluster,
+                 const ForceOptions& force) {
   using namespace lost_majority;
   const auto own = client.report<client::NodeReport>(client::NodeDetail{});
+  if (own.has_lost_log && own.group == 0)
+    throw CommandError(exit_code::failed,
+                       "the drives of this node hold no copy of the cluster state; contact another node");
   const bool others_rejoin = own.stored_level >= disasters_level;
   std::vector<Survivor> all{{{.id = own.id, .address = client.where()}, own}};
-  if (others_rejoin && !own_log) std::ranges::move(find_others(options, own), std::back_inserter(all));
-  const Survivor& newest = *std::ranges::max_element(
-      all, {}, [](const Survivor& each) { return std::pair(each.report->last_term, each.report->last_index); });
+  if (others_rejoin && !force.own_log) std::ranges::move(find_others(options, own), std::back_inserter(all));
+  const Survivor& newest = *std::ranges::max_element(all, {}, [](const Survivor& each) {
+    return std::tuple(each.report->last_term, each.report->last_index, each.report->member);
+  });
   const std::string name = client.names().text(newest.node);
-  confirm_loss(warning_of(client, cluster, name, all.size() - 1, others_rejoin), yes);
-
+  const std::vector<std::string> missing = own.has_lost_log ? not_found(*newest.report, all) : cluster.waits_for;
+  confirm_loss(warning_of(client, missing, name, all.size() - 1, others_rejoin), force.yes);
   client::RecoverForce request{true};
+  request.were_cut_off = force.were_cut_off;
   for (const Survivor& survivor : all)
     if (&survivor != &newest) request.survivors.push_back(survivor.node.id);
   Client founder = client_of(options, newest.node);
   founder.call(request);
-  const auto absent = all.size() > 1 ? await_survivors(options, founder, all) : std::vector<std::string>{};
+  const auto absent =
+      all.size() > 1 || own.has_lost_log ? await_survivors(options, founder, all) : std::vector<std::string>{};
   if (options.json)
-    return fmt::print("{}\n", json({{"given_up", cluster.waits_for},
+    return fmt::print("{}\n", json({{"given_up", missing},
                                     {"new_configuration", true},
                                     {"log_from", newest.node.address},
                                     {"not_rejoined", absent}})

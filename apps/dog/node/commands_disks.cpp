@@ -180,6 +180,21 @@ void change(const Options& options, Client& client, const std::string& path, con
     throw CommandError(exit_code::failed, fmt::format("{} cannot be used: {}", whole, disk.why));
 }
 
+void salvage(const Options& options, Client& client, const std::string& path, const std::string& name) {
+  const std::string whole = whole_path(path);
+  std::optional<Client> other;
+  if (!name.empty()) other.emplace(client_of(options, find_node(options, client, cluster_report(client), name)));
+  Client& node = other ? *other : client;
+  node.call(client::NodeDiskChange{whole, DiskChange::plug, {.salvage = true}});
+  const auto has_ended = [](const client::NodeDisk& disk) { return disk.state != DiskState::starting; };
+  const client::NodeDisk disk = outcome(node, whole, has_ended, std::chrono::hours(24 * 365));
+  if (options.json) fmt::print("{}\n", as_json(disk).dump(2));
+  if (disk.state != DiskState::gone)
+    throw CommandError(exit_code::failed, fmt::format("{} is not salvaged: {}", whole, disk.why));
+  if (!options.json)
+    fmt::print("{}: {}. `dog vdi loss` lists what is left.\n", client::printable(whole), client::printable(disk.why));
+}
+
 void dismiss(const Options& options, Client& client, const std::string& drive, const std::string& name) {
   std::optional<Client> other;
   if (!name.empty()) other.emplace(client_of(options, find_node(options, client, cluster_report(client), name)));
@@ -240,6 +255,10 @@ void add_disk_commands(CLI::App& app, const Options& options, Client& client) {
   sub->callback([&options, &client, path, name, at_once, wait] {
     change(options, client, *path, *name, *at_once ? DiskChange::unplug_now : DiskChange::unplug, *wait);
   });
+
+  sub = add("salvage", "Fill lost data from a stale drive, or from a drive or data directory of another node");
+  sub->footer(examples({{"dog node md salvage /dev/sdf", "the drive of a node that was declared lost"}}));
+  sub->callback([&options, &client, path, name] { salvage(options, client, *path, *name); });
 
   sub = add("dismiss", "End the warning about a failed, missing or refused drive that will not be replaced");
   sub->footer(examples({{"dog node md dismiss /mnt/disk2/sheep 10.0.0.4", "the node continues without the drive"}}));

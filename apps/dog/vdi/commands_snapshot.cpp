@@ -272,6 +272,7 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
   clone_command->callback([&options, &client, arguments] { clone(options, client, *arguments); });
 
   add_flatten_command(*vdi, options, client);
+  add_loss_command(*vdi, options, client);
 
   auto* rollback_command = command("rollback", "Roll a VDI back to one of its snapshots");
   rollback_command->footer(

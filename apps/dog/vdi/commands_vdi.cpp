@@ -30,6 +30,7 @@
 #include "core/cluster/time_text.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "core/ec/policy.hpp"
+#include "core/health/loss_findings.hpp"
 #include "runtime/backup/vdi_settings.hpp"
 
 namespace sd::dog {
@@ -91,12 +92,14 @@ std::string redundancy_text(const client::VdiEntry& vdi) {
 
 Table::Cell redundancy_cell(const client::VdiEntry& vdi) {
   const std::string text = redundancy_text(vdi);
+  if (vdi.loss.any()) return {text + ", lost: " + to_string(vdi.loss), Tone::bad, text};
   if (!vdi.status.degraded) return {text};
   return {text + ", degraded: " + to_string(client::shortfall_of(*vdi.status.degraded)), Tone::warning, text};
 }
 
 void add_status(json& out, Client& client, const client::VdiListing& listing, const client::VdiEntry& vdi) {
   add_health(out, listing, vdi);
+  out["loss"] = loss_json(vdi.loss);
   const client::VdiDetailsEntry& details = vdi.status.details;
   out["created"] = time_json(details.created_s);
   out["protected"] = details.is_protected;
@@ -349,6 +352,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   if (vdi.status.details.is_protected) fmt::print("Protected:  from deletion\n");
   if (vdi.status.details.read_only) fmt::print("Read-only:  yes\n");
   if (const std::string text = health_text(listing, vdi); !text.empty()) fmt::print("Health:     {}\n", text);
+  if (vdi.loss.any()) fmt::print("Lost:       {}; see `dog vdi loss`\n", to_string(vdi.loss));
   if (!vdi.status.pinned_to.empty()) fmt::print("Pinned to:  {}\n", client.names().text(vdi.status.pinned_to));
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));

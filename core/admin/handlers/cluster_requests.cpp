@@ -200,7 +200,9 @@ void ClusterRequests::on(AlterClusterCopy& request) {
 void ClusterRequests::on(RecoverForce& request) {
   if (request.new_configuration) {
     call_.audit("force a new cluster configuration with this node alone");
-    if (const std::string why = call_.backend.force_new_configuration(std::move(request.survivors)); !why.empty())
+    if (const std::string why =
+            call_.backend.force_new_configuration(std::move(request.survivors), request.were_cut_off);
+        !why.empty())
       return call_.fail(SdError::invalid_parms, why);
     return call_.done(Success{});
   }

@@ -130,7 +130,7 @@ void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint
     return call_.fail(SdError::halt, away);
   } else if (const std::string why = cannot_raise(state, vdi, redundancy_of(copies, policy)); !why.empty()) {
     return call_.fail(SdError::no_support, why);
-  } else if (call_.refuses(move_objection(state, vdi, target))) {
+  } else if (call_.refuses(move_objection(state, vdi, target)) || call_.refuses(doubt_objection(state, vdi))) {
     return;
   }
   Waiting waiting;

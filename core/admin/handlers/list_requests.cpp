@@ -5,6 +5,7 @@
 #include "core/cluster/domains.hpp"
 #include "core/cluster/redundancy.hpp"
 #include "core/health/degraded_report.hpp"
+#include "core/health/loss_findings.hpp"
 
 namespace sd::client {
 
@@ -23,6 +24,9 @@ static VdiEntry listed_entry(const cluster::State& state, const cluster::Vdi& vd
   entry.taken = vdi.known_as;
   entry.write_losses = cluster::keeper_of(state, vdi.known_as).lost_through;
   entry.ready = !entry.snapshot || vdi.sealed;
+  entry.loss = loss_summary(state, vdi);
+  entry.revision = contents_revision(state, vdi);
+  entry.is_revised = is_revised(state, vdi);
   if (vdi.lock.held()) {
     const cluster::Member* holder = state.member(vdi.lock.node);
     entry.lock = vdi.lock.since();

@@ -20,7 +20,7 @@ using MirrorAction = cluster::ControlMirror::Action;
 
 const cluster::MirrorCut* sendable_cut(const cluster::State& state, const cluster::Mirror& mirror) {
   const cluster::MirrorCut* cut = next_to_send(mirror);
-  if (!cut || mirror.paused || mirror.split()) return nullptr;
+  if (!cut || mirror.paused || mirror.split() || holds_mirror(state, mirror)) return nullptr;
   for (const auto& [name] : mirror.vdis.members)
     if (const cluster::Vdi* snapshot = snapshot_in_cut(state, name, cut->serial); snapshot && !snapshot->sealed)
       return nullptr;
@@ -183,6 +183,13 @@ void MirrorRequests::on(const MirrorReport& request) {
   if (!report) return malformed();
   if (!call_.usable() || call_.refuses(objection(state(), *report))) return;
   reply_after(has_effect(state(), *report) ? report : std::nullopt, "update", report->name.text, reply_with_plan);
+}
+
+void MirrorRequests::on(const MirrorConfirm& request) {
+  const cluster::Mirror* mirror = find_mirror(state(), request.name);
+  if (mirror && holds_mirror(state(), *mirror))
+    return call_.fail(SdError::invalid_parms, "data was declared lost during the transfer");
+  call_.done(Success{});
 }
 
 void MirrorRequests::on(const MirrorChanges& request) {

@@ -15,6 +15,7 @@ class MirrorRequests {
   void on(const MirrorList& request);
   void on(const MirrorJobs&);
   void on(const MirrorReport& request);
+  void on(const MirrorConfirm& request);
   void on(const MirrorChanges& request);
   void on(const MirrorRefill& request);
 

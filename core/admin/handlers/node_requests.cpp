@@ -44,6 +44,7 @@ void NodeRequests::on(NodeDetail&) {
   report.last_term = s.last_term;
   report.group = s.group;
   report.stored_level = s.stored_level;
+  report.has_lost_log = s.has_lost_log;
   if (s.leader_id == 0)
     for (const Endpoint& address : call_.backend.known_nodes()) report.known_nodes.push_back(to_string(address));
   report.epoch = call_.backend.state().epoch();
@@ -219,10 +220,13 @@ void NodeRequests::on(NodeDiskChange& request) {
   const DriveSetup& setup = request.setup;
   if (setup != DriveSetup{} && request.change != DiskChange::plug)
     return call_.unsupported("a drive setup without plug");
+  if (setup.salvage && setup != DriveSetup{.salvage = true})
+    return call_.unsupported("a salvage that changes the drive");
   constexpr const char* names[] = {"plug", "unplug", "unplug immediately", "drain", "fill"};
   if (request.path.empty() || request.path.front() != '/')
     return call_.fail(SdError::invalid_parms, "name a drive by the absolute path of its directory on the node");
-  call_.audit(std::string(setup.wipe ? "wipe and " : "") + names[static_cast<std::size_t>(request.change)] + " drive " +
+  call_.audit(std::string(setup.wipe ? "wipe and " : "") +
+              (setup.salvage ? "salvage" : names[static_cast<std::size_t>(request.change)]) + " drive " +
               quoted(request.path));
   const std::string why = call_.backend.change_disk(request.path, request.change, setup);
   if (!why.empty()) return call_.fail(SdError::invalid_parms, quoted(request.path) + ": " + why);

@@ -85,6 +85,7 @@ void SnapshotRequests::on(VdiFlatten& request) {
     return call_.fail(SdError::no_support, "flattening a VDI needs format level " + std::to_string(layers_level) +
                                                ": run `dog upgrade finalize` first");
   if (vdi->parent != 0 && is_changing(*vdi)) return;
+  if (vdi->parent != 0 && call_.refuses(doubt_objection(call_.backend.state(), *vdi))) return;
   if (request.objects > max_flattened_objects)
     return call_.fail(SdError::invalid_parms,
                       "one request flattens at most " + std::to_string(max_flattened_objects) + " objects");

@@ -191,12 +191,26 @@ bool VdiShard::carry_messages() {
   return true;
 }
 
+void VdiShard::on_unreadable(Oid oid) {
+  gateway_fx_.volume.unreadable.push_back(oid);
+  const cluster::Vdi* vdi = state_.find(oid.vid());
+  if (!vdi || !oid.is_data() || state_.level < disasters_level) return;
+  const cluster::LossRecord* loss = cluster::loss_of(state_, vdi->vid);
+  if (loss && loss->ranges.suspect.covers(oid.index())) return;
+  cluster::NoteLoss note{.disk = vdi->disk(), .is_news = true};
+  note.ranges.suspect.add(oid.index());
+  gateway_fx_.proposals.push_back(std::move(note));
+}
+
 bool VdiShard::carry_answers(Effects& fx) {
   for (std::string& text : gateway_fx_.volume.notices) fx.log.push_back({LogLine::Level::warning, std::move(text)});
   gateway_fx_.volume.notices.clear();
   for (const Oid oid : gateway_fx_.volume.unreadable)
     if (const cluster::NoteDamage note{oid.value}; has_effect(state_, note)) gateway_fx_.proposals.push_back(note);
   gateway_fx_.volume.unreadable.clear();
+  for (cluster::CommandBody& command : gateway_fx_.volume.proposals)
+    gateway_fx_.proposals.push_back(std::move(command));
+  gateway_fx_.volume.proposals.clear();
   for (LogLine& line : keeper_fx_.log) fx.log.push_back(std::move(line));
   keeper_fx_.log.clear();
   if (gateway_fx_.done.empty() && keeper_fx_.done.empty() && gateway_fx_.proposals.empty()) return false;

@@ -54,7 +54,7 @@ class VdiShard final : public front::Host {
   bool on_message(NodeId from, peer::Message& message);  // false if it is for the rest of the node
   void on_reply(NodeId from, peer::ObjectReply&& reply);
   void on_cache_disk(DiskDone&& done) { cache_->file()->on_disk(std::move(done)); }
-  void on_unreadable(Oid oid) { gateway_fx_.volume.unreadable.push_back(oid); }
+  void on_unreadable(Oid oid);
   void stop(StreamEffects& fx);
   void tick();
   Time next_deadline() const { return std::min(gateway_->next_deadline(), permits_->next_deadline()); }

@@ -87,6 +87,13 @@ void add_limits(Samples& samples, const Look& look, std::uint64_t cluster::IoLim
       samples.add(details->limits.*limit, {{"disk", vdi.name}});
 }
 
+void add_losses(const Look& look, Samples& samples) {
+  for (const client::VdiEntry& vdi : look.disks) {
+    if (vdi.loss.has_unreadable) samples.add(vdi.loss.unreadable, {{"disk", vdi.name}, {"kind", "unreadable"}});
+    if (vdi.loss.has_older) samples.add(vdi.loss.older, {{"disk", vdi.name}, {"kind", "older"}});
+  }
+}
+
 }  // namespace
 
 std::string key_of(const client::Finding& finding) {
@@ -463,6 +470,8 @@ std::span<const Metric<Look>> cluster_metrics() {
        [](const Look& l, Samples& s) { add_limits(s, l, &cluster::IoLimits::iops); }},
       {"sheepdog_cluster_disk_limit_bytes_per_second", gauge, "Bandwidth limit per VDI; absent if there is none",
        [](const Look& l, Samples& s) { add_limits(s, l, &cluster::IoLimits::bandwidth); }},
+      {"sheepdog_cluster_disk_lost_bytes", gauge,
+       "Bytes of a VDI that are unreadable or may be older, at most; absent if none are", add_losses},
   };
   return table;
 }

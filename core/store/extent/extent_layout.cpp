@@ -240,6 +240,7 @@ void ExtentLayout::reset(Object& o) {
 void ExtentLayout::changed(Object& o, const journal::Record& record) {
   set_blocks(o.extents.changes.blocks, record.first, record.count, true);
   ++o.extents.changes.origins;
+  o.extents.changes.note |= record.kind == journal::Kind::note;
   if (record.kind != journal::Kind::end_sync && !record.loses_all()) return;
   o.extents.changes = MetaChanges::everything();
   o.extents.replaced = true;

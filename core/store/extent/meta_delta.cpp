@@ -13,7 +13,8 @@ enum DeltaFlag : std::uint8_t {
   delta_torn = 2,
   delta_lossy = 4,
   delta_all_origins = 8,
-  delta_interrupted = 16
+  delta_interrupted = 16,
+  delta_note = 32
 };
 enum RunKind : std::uint8_t { run_unchanged, run_unallocated, run_lost, run_stored };
 enum ChunkCode : std::uint8_t { chunk_no_version, chunk_full_version, chunk_distance };
@@ -126,21 +127,24 @@ MetaChanges MetaChanges::everything() {
 void append_delta(std::string& out, const ObjectMeta& meta, const extent::ExtentMap& map, const MetaChanges& changes) {
   const std::span<const Origin> last(meta.recent.last.begin(), meta.recent.last.end());
   const bool all_origins = changes.origins >= last.size();
+  // An object without a note has no flag unless it had one, because older releases do not know the flag.
+  const bool with_note = changes.note || (changes.origins >= max_recent && !meta.note.empty());
   Writer(out).u8(static_cast<std::uint8_t>(meta.incomplete * delta_incomplete | meta.torn * delta_torn |
                                            meta.lossy * delta_lossy | all_origins * delta_all_origins |
-                                           meta.interrupted * delta_interrupted));
+                                           meta.interrupted * delta_interrupted | with_note * delta_note));
   put_version(out, meta.version);
   put_version(out, meta.base);
   for (std::uint64_t chunks = put_runs(out, meta, map, changes.blocks); chunks != 0; chunks &= chunks - 1)
     put_chunk_version(out, meta.chunk_version[std::countr_zero(chunks)], meta.version);
   put_origin_list(out, all_origins ? last : last.last(changes.origins));
   if (all_origins) put_origin_list(out, meta.recent.forgotten);
+  if (with_note) Writer(out).string(meta.note);
 }
 
 void apply_delta(Reader& in, ObjectMeta& meta, extent::ExtentMap& map, std::uint64_t data_blocks,
                  std::size_t remembered_writes) {
   const std::uint8_t flags = in.u8();
-  if (flags >= 2 * delta_interrupted) return in.fail();
+  if (flags >= 2 * delta_note) return in.fail();
   meta.incomplete = (flags & delta_incomplete) != 0;
   meta.interrupted = (flags & delta_interrupted) != 0;
   meta.torn = (flags & delta_torn) != 0;
@@ -150,11 +154,14 @@ void apply_delta(Reader& in, ObjectMeta& meta, extent::ExtentMap& map, std::uint
   for (std::uint64_t chunks = get_runs(in, meta, map, data_blocks); chunks != 0; chunks &= chunks - 1)
     meta.chunk_version[std::countr_zero(chunks)] = get_chunk_version(in, meta.version);
   RecentWrites& recent = meta.recent;
-  if ((flags & delta_all_origins) == 0)
-    return get_origin_list(in, max_recent, [&](Origin origin) { recent.remember(origin, remembered_writes); });
-  recent = {};
-  get_origin_list(in, max_recent, [&](Origin origin) { recent.last.emplace_back() = origin; });
-  get_origin_list(in, max_forgotten, [&](Origin origin) { recent.forgotten.push_back(origin); });
+  if ((flags & delta_all_origins) == 0) {
+    get_origin_list(in, max_recent, [&](Origin origin) { recent.remember(origin, remembered_writes); });
+  } else {
+    recent = {};
+    get_origin_list(in, max_recent, [&](Origin origin) { recent.last.emplace_back() = origin; });
+    get_origin_list(in, max_forgotten, [&](Origin origin) { recent.forgotten.push_back(origin); });
+  }
+  if ((flags & delta_note) != 0) meta.note = in.string(limits::max_object_note);
 }
 
 }  // namespace sd::store_detail

@@ -115,14 +115,15 @@ bool Placer::on_place(Object& o, Status status) {
   return true;
 }
 
-Slice Placer::completed_meta(const Object& o, Version version, Version base, const RecentWrites& recent) const {
+Slice Placer::completed_meta(const Object& o, const Op& end_sync) const {
   ObjectMeta meta = o.meta;
   for (std::uint32_t c = 0; c < limits::chunks_per_object; ++c)
     if ((o.placing.chunks >> c & 1) != 0) meta.take_chunk(c, *o.placing.meta);
   meta.incomplete = meta.interrupted = meta.torn = false;
-  meta.version = version;
-  meta.base = base;
-  meta.recent = recent;
+  meta.version = end_sync.version;
+  meta.base = end_sync.prev;
+  meta.recent = end_sync.recent;
+  meta.note = end_sync.note.value_or("");
   Slice out = context_.pool.allocate(meta_slot_bytes);
   encode_meta_slot(o.key, {}, meta, std::span<std::byte, meta_slot_bytes>(out.mutable_data(), meta_slot_bytes));
   return out;

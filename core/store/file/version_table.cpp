@@ -42,7 +42,8 @@ void VersionTable::list(const StoreCall& call, std::uint64_t completed) {
   const Vid vid = call.key.oid.vid();
   std::uint32_t objects = 0;
   const bool of_vdi = call.until == Oid{};
-  for (const Oid first : {Oid::data(vid, 0), Oid::index_object(vid, 0)}) {
+  for (Oid first : {Oid::data(vid, 0), Oid::index_object(vid, 0)}) {
+    if (call.key.oid.is_remains()) first = first.remains();
     if (!of_vdi && first.is_data() != call.key.oid.is_data()) continue;
     const Oid last{of_vdi ? first.value + UINT32_MAX : call.until.value - 1};
     for (auto at = entries_.lower_bound(std::max(first, call.key.oid)); at != entries_.end() && at->first.oid <= last;

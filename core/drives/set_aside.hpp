@@ -1,0 +1,70 @@
+// Keeps a node's outdated copy or strips of an object as *remains*, if the object's note wants them. Recovery may then
+// overwrite the original (docs/design/loss-record.md).
+//
+//   (looking -> [settling -> looking] -> comparing -> [clearing -> copying] -> [removing]), for each strip
+//
+// A node keeps the newest remains of each strip. They are durable before the original is removed. One call of a store
+// is in flight at a time, always with the same ticket, and nobody else may change the object meanwhile.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "core/base/loss_note.hpp"
+#include "core/drives/object_copy.hpp"
+
+namespace sd::disks {
+
+class SetAside {
+ public:
+  struct Order {
+    Oid oid;
+    LossNote note;             // of the object as it is now, or is about to be
+    NodeTag holder = no_node;  // see RemainsNote
+    Version settle_to = {};    // pending writes up to this one are kept; if the strip cannot be at it, all are
+    bool removes = false;      // the original
+  };
+
+  SetAside(Order order, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool)
+      : order_(std::move(order)),
+        from_(from),
+        to_(to),
+        ticket_(ticket),
+        pool_(pool),
+        strips_(from.strips(order_.oid)) {}
+
+  // Both return true when it has ended.
+  bool start(Time now, StoreEffects& out) { return look(now, out); }
+  bool on_store(Time now, StoreDone&& done, StoreEffects& out);
+
+  [[nodiscard]] Status status() const { return status_; }
+
+ private:
+  enum class Step : std::uint8_t { looking, settling, comparing, clearing, copying, removing };
+
+  [[nodiscard]] ObjectKey original() const { return {order_.oid, strips_.back()}; }
+  [[nodiscard]] ObjectKey remains() const { return {order_.oid.remains(), strips_.back()}; }
+  bool look(Time now, StoreEffects& out);
+  bool next_strip(Time now, StoreEffects& out);
+  bool on_looked(Time now, StoreDone&& done, StoreEffects& out);
+  bool on_compared(Time now, const StoreDone& kept, StoreEffects& out);
+  bool on_kept(Time now, StoreEffects& out);
+
+  Order order_;
+  StoreCalls& from_;
+  StoreCalls& to_;
+  std::uint64_t ticket_;
+  BufferPool& pool_;
+  std::vector<std::uint8_t> strips_;  // left to do; the last one is next
+  Step step_ = Step::looking;
+  StoreDone source_;
+  std::optional<ObjectCopy> copy_;
+  Status status_ = Status::ok;
+};
+
+// Whether the note wants the copy or strip that this query has found.
+bool is_wanted(const LossNote& note, NodeTag holder, const StoreDone& copy);
+
+}  // namespace sd::disks

@@ -1,0 +1,136 @@
+#include "core/node/drive_salvage.hpp"
+
+#include <algorithm>
+
+#include "core/base/loss_note.hpp"
+#include "core/control/identity.hpp"
+#include "core/node/drive_label.hpp"
+
+namespace sd {
+
+std::string DriveSalvage::objection(const cluster::State& state) {
+  if (!is_all_assessed(state)) return "recovery is still finding out what is lost; retry when it has finished";
+  if (std::ranges::any_of(state.losses, [](const auto& each) { return each.second.ranges.has_declared(); })) return {};
+  return "no data is recorded as lost. If requests wait for the drive's data, first declare the drive or its node lost "
+         "with `dog cluster recover force`";
+}
+
+void DriveSalvage::refuse(std::string why) {
+  status_.state = DiskStatus::State::refused;
+  status_.why = std::move(why);
+}
+
+void DriveSalvage::on_attached(const std::string& trouble, ExtentDrive extents, StoreEffects& out) {
+  if (!trouble.empty()) return refuse(trouble);
+  step_ = Step::identifying;
+  extents_ = extents;
+  out.disk.push_back({.kind = DiskOp::Kind::read,
+                      .file = {FileKind::identity, 0, 0, status_.number},
+                      .tag = disk_tag,
+                      .offset = 0,
+                      .length = 2 * limits::block_size,
+                      .slices = {}});
+}
+
+void DriveSalvage::on_label(Time now, const DiskDone& done, StoreEffects& out) {
+  const auto bytes = done.data.bytes();
+  former_node_ = control::node_of_identity(bytes);
+  for (std::size_t at = 0; at < bytes.size() && former_node_ == 0; at += limits::block_size)
+    if (const auto label = DriveLabel::decode(bytes.subspan(at))) former_node_ = label->node;
+  if (former_node_ == 0) return refuse("it is neither a data drive nor a data directory, or its label cannot be read");
+  step_ = Step::opening;
+  drives_.open_visitor(now, status_.number, status_.path, extents_, out);
+}
+
+// Another cluster's VDIs can have the same ids.
+bool DriveSalvage::is_of_this_cluster() {
+  return reader_.newest() ? reader_.newest()->header.cluster == state_.uuid : state_.member(former_node_) != nullptr;
+}
+
+DriveSalvage::Effects DriveSalvage::advance(Time now, StoreEffects& out) {
+  Store* store = drives_.visitor();
+  if (has_ended() || step_ < Step::opening || in_flight_ || is_deferred_ || now < retry_at_) return {};
+  if (store->failed() && step_ != Step::announcing) {
+    if (step_ != Step::walking) return refuse("its store cannot be opened; see the node's log"), Effects{};
+    ++failed_;
+    step_ = Step::announcing;
+  }
+  if (step_ == Step::opening && store->stats().halted) store->accept_loss(now, out);
+  if (step_ == Step::opening && store->ready()) step_ = Step::reading;
+  if (step_ == Step::reading && reader_.advance(now, *store, out)) {
+    if (!is_of_this_cluster()) return refuse("nothing on it shows that it belonged to this cluster"), Effects{};
+    step_ = Step::walking;
+  }
+  if (step_ == Step::walking) return {next_request(), {}};
+  if (step_ != Step::announcing) return {};
+  retry_at_ = now + milliseconds(500);
+  return {{}, announce()};
+}
+
+bool DriveSalvage::may_fill(Oid oid) const {
+  const cluster::LossRecord* loss = cluster::loss_of(state_, oid.vid());
+  return loss && oid.is_data() && loss->ranges.has_declared(oid.index());
+}
+
+std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
+  constexpr std::size_t looks_at_once = 4096;
+  const std::vector<Oid> objects = drives_.visitor()->objects_from(next_, looks_at_once);
+  if (objects.empty()) step_ = Step::announcing;
+  const cluster::Member* self = state_.member(self_);
+  for (const Oid oid : objects) {
+    next_ = {oid.value + 1};
+    if (!may_fill(oid)) continue;
+    if (!self || !is_in_pool(state_.pools.at(state_.find(oid.vid())->pool), *self)) {
+      ++of_other_pools_;
+      continue;
+    }
+    LossNote note;
+    note.fillable.set();
+    note.since = state_.declared_at;
+    peer::ObjectRequest request;
+    request.asker = peer::Asker::salvage;
+    request.op = peer::ObjectRequest::Op::set_aside;
+    request.vid = oid.vid();
+    request.generation = state_.generation(oid.vid());
+    request.oid = next_ = oid;
+    request.note = note.encode();
+    in_flight_ = true;
+    return request;
+  }
+  return {};
+}
+
+void DriveSalvage::on_reply(const peer::ObjectReply& reply) {
+  in_flight_ = false;
+  if (reply.status == Status::stale || reply.status == Status::busy) {
+    is_deferred_ = true;
+    return;
+  }
+  ++(reply.status == Status::ok ? status_.objects : failed_);
+  to_announce_[next_.vid()] = state_.applied;
+  next_ = {next_.value + 1};
+}
+
+// A new note in the log makes the owner audit the entry again.
+std::vector<cluster::CommandBody> DriveSalvage::announce() {
+  constexpr std::size_t most = 64;
+  std::erase_if(to_announce_, [&](const auto& each) {
+    const cluster::LossRecord* loss = cluster::loss_of(state_, each.first);
+    return !loss || (loss->noted_at > each.second && loss->is_counted());
+  });
+  std::vector<cluster::CommandBody> notes;
+  for (const auto& [vid, kept_at] : to_announce_)
+    if (const cluster::LossRecord* loss = cluster::loss_of(state_, vid);
+        loss->noted_at <= kept_at && notes.size() < most)
+      notes.emplace_back(cluster::NoteLoss{state_.find(vid)->disk(), loss->ranges});
+  if (!to_announce_.empty()) return notes;
+  const std::string kept = std::to_string(status_.objects) + " of its objects were offered to fill lost data";
+  status_.state = DiskStatus::State::gone;
+  status_.why = kept;
+  if (of_other_pools_ > 0)
+    refuse(kept + "; salvage the other " + std::to_string(of_other_pools_) + " at a node of their pool");
+  if (failed_ > 0) refuse(kept + "; others could not be read, or this node has no space for them");
+  return {};
+}
+
+}  // namespace sd

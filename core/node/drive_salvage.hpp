@@ -1,0 +1,79 @@
+// Takes what the log records as lost from a drive that the node cannot use: a stale one, or one of another node.
+//
+//   attaching -> identifying -> opening -> reading its log copy -> walking -> announcing -> ended
+//
+// The drive's objects never count as the node's. Those that may fill a loss become remains (core/drives/set_aside.hpp),
+// so they outrank nothing. Nobody vouches for them, so the blocks that they fill stay recorded as possibly older.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/api/node_status.hpp"
+#include "core/cluster/state.hpp"
+#include "core/drives/disks.hpp"
+#include "core/node/log_copy_reader.hpp"
+#include "core/peer/message.hpp"
+
+namespace sd {
+
+class DriveSalvage {
+ public:
+  static constexpr std::uint64_t disk_tag = 0x09ULL << 56;
+  static constexpr std::uint64_t ticket = Disks::local_tickets + 256;
+
+  struct Effects {
+    std::optional<peer::ObjectRequest> request;  // for this node's replica
+    std::vector<cluster::CommandBody> proposals;
+  };
+
+  // Empty, or why nothing can be salvaged now.
+  static std::string objection(const cluster::State& state);
+
+  DriveSalvage(NodeId self, const cluster::State& state, Disks& drives, std::uint8_t number, std::string path)
+      : self_(self),
+        state_(state),
+        drives_(drives),
+        status_{number, std::move(path), DiskStatus::State::starting, {}} {}
+
+  // `trouble`: why the driver could not open it.
+  void on_attached(const std::string& trouble, ExtentDrive extents, StoreEffects& out);
+  void on_label(Time now, const DiskDone& done, StoreEffects& out);
+  void on_store(const StoreDone& done) { reader_.on_store(done); }
+  void on_reply(const peer::ObjectReply& reply);
+  void tick() { is_deferred_ = false; }
+  // Call it after each of those, and periodically, while the node serves.
+  Effects advance(Time now, StoreEffects& out);
+
+  [[nodiscard]] bool has_ended() const { return status_.state != DiskStatus::State::starting; }
+  [[nodiscard]] const DiskStatus& status() const { return status_; }
+
+ private:
+  enum class Step : std::uint8_t { attaching, identifying, opening, reading, walking, announcing };
+
+  void refuse(std::string why);
+  bool is_of_this_cluster();
+  [[nodiscard]] bool may_fill(Oid oid) const;
+  std::optional<peer::ObjectRequest> next_request();
+  std::vector<cluster::CommandBody> announce();
+
+  NodeId self_;
+  const cluster::State& state_;
+  Disks& drives_;
+  DiskStatus status_;
+  Step step_ = Step::attaching;
+  ExtentDrive extents_;
+  NodeId former_node_ = 0;
+  LogCopyReader reader_{ticket};
+  Oid next_;
+  bool in_flight_ = false;
+  bool is_deferred_ = false;  // until the next tick
+  Time retry_at_ = 0;
+  std::uint64_t failed_ = 0, of_other_pools_ = 0;  // objects
+  std::map<Vid, std::uint64_t> to_announce_;       // log index at which the last object was kept
+};
+
+}  // namespace sd

@@ -1,0 +1,62 @@
+// Storage's part in rebuilding a node from its drives, and in salvaging a drive.
+#include <algorithm>
+
+#include "core/node/storage.hpp"
+
+namespace sd {
+
+control::StorageFacts Storage::facts() const {
+  control::StorageFacts facts{identity_.incarnation(), identity_.lost_writes() != 0, !further_.misses_some(), {}};
+  for (const control::DiskRecord& drive : identity_.disks())
+    if (!drive.lost) facts.drives.push_back(drive.id);
+  facts.is_on_drives = facts.is_on_drives && store_->is_directory_unused();
+  return facts;
+}
+
+// A rebuilt identity assumes the worst. The copy shows what the old one said, unless the node has lost a drive since.
+void Storage::trust_inherited(Effects& fx) {
+  const std::optional<control::CopyHeader> copy = std::exchange(inherited_, {});
+  const auto drive_lost = state_.drive_lost_at.find(identity_.id());
+  if (!copy || copy->storage.incarnation != identity_.rebuilt_from() || copy->storage.has_lost_writes ||
+      has_found_loss_ || further_.has_taken_back() ||
+      (drive_lost != state_.drive_lost_at.end() && drive_lost->second > copy->index))
+    return;
+  identity_.note_lost_writes(false, pool_, fx.disk);
+  store_->set_lost_writes(0);
+  const auto is_used = [&](std::uint64_t id) {
+    const auto drive = std::ranges::find(identity_.disks(), id, &control::DiskRecord::id);
+    return drive != identity_.disks().end() && !drive->lost;
+  };
+  if (!copy->storage.is_on_drives || !std::ranges::all_of(copy->storage.drives, is_used) || tell_loss_after_ != 0)
+    return;
+  further_.miss_nothing(fx.disk);
+  store_->miss_nothing();
+}
+
+std::string Storage::begin_salvage(const std::string& path) {
+  if (is_salvage_attached_) return "the node is still salvaging " + salvage_->status().path;
+  if (std::string why = DriveSalvage::objection(state_); !why.empty()) return why;
+  attach_wanted_.push_back({++last_disk_, path, {.salvage = true}});
+  salvage_ = std::make_unique<DriveSalvage>(identity_.id(), state_, *store_, last_disk_, path);
+  is_salvage_attached_ = true;
+  return {};
+}
+
+// --take-back-disks salvages the drives that can no longer be taken back.
+void Storage::tick_salvage(Time now, Effects& fx) {
+  if (is_salvage_attached_ && salvage_->has_ended()) {
+    is_salvage_attached_ = false;
+    store_->close_visitor(now, store_fx_);
+    detach_wanted_.push_back(salvage_->status().number);
+    fx.log.push_back(
+        {LogLine::Level::warning, "salvage of " + salvage_->status().path + ": " + salvage_->status().why});
+  }
+  if (!options_.take_back_disks || is_salvage_attached_ || !is_checked() || last_disk_ + 1 >= cache_file.disk) return;
+  for (FurtherDisks::Entry& drive : further_.entries()) {
+    if (!drive.is_stale || !begin_salvage(drive.path).empty()) continue;
+    drive.is_stale = false;
+    return;
+  }
+}
+
+}  // namespace sd

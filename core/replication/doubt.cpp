@@ -1,0 +1,99 @@
+#include "core/replication/doubt.hpp"
+
+#include <algorithm>
+
+#include "core/replication/member_set.hpp"
+
+namespace sd::replication {
+namespace doubts {
+
+// A replica that has set its copy aside no longer shows what it took.
+bool is_witness(const Period& period, const Answer& answer, Version winner) {
+  return member_set::contains(period.acting, answer.from) && !answer.is_blind(period) && !answer.only_remains &&
+         (!answer.incomplete || (answer.interrupted && answer.version <= winner));
+}
+
+bool has_lost_replica(const Question& q, const Period& period) {
+  return !period.given_up.empty() || std::ranges::any_of(q.answers, [&](const Answer& answer) {
+    return member_set::contains(period.acting, answer.from) &&
+           (answer.only_remains || (answer.is_blind(period) && (period.forced || answer.declared_lost)));
+  });
+}
+
+// The past periods with a lost replica, in which writes after this version may have been acknowledged.
+std::vector<const Period*> exposed_periods(const Question& q, Version version) {
+  std::vector<const Period*> exposed;
+  for (std::size_t i = 0; i + 1 < q.periods.size(); ++i) {
+    const Period& period = q.periods[i];
+    const std::uint64_t end = q.periods[i + 1].log_index;
+    if (period.log_index < q.declared_at && end > q.created_index && end > version.log_index() &&
+        period.acting.size() >= q.redundancy.data && has_lost_replica(q, period))
+      exposed.push_back(&period);
+  }
+  return exposed;
+}
+
+std::vector<const Period*> periods_in_doubt(const Question& q, Version winner) {
+  std::vector<const Period*> periods = exposed_periods(q, winner);
+  std::erase_if(periods, [&](const Period* period) {
+    return std::ranges::any_of(q.answers, [&](const Answer& answer) { return is_witness(*period, answer, winner); });
+  });
+  return periods;
+}
+
+// A blind replica with a copy has shown all that it has. One that misses a drive may yet show more.
+AwaitedReplicas awaited_in(const Question& q, const std::vector<const Period*>& periods) {
+  AwaitedReplicas awaited;
+  if (periods.empty()) return awaited;
+  awaited.last_period = periods.back()->log_index;
+  for (const NodeId node : periods.back()->acting) {
+    const auto answer = std::ranges::find(q.answers, node, &Answer::from);
+    if (answer != q.answers.end() && !answer->declared_lost && answer->is_blind(*periods.front())) continue;
+    awaited.last.push_back(tag_of(node));
+    if (std::ranges::all_of(periods, [&](const Period* each) { return member_set::contains(each->acting, node); }))
+      awaited.always.push_back(tag_of(node));
+  }
+  for (std::vector<NodeTag>* tags : {&awaited.always, &awaited.last})
+    tags->resize(std::min(tags->size(), AwaitedReplicas::max_nodes));
+  return awaited;
+}
+
+Version newest_of(const Question& q) {
+  Version newest;
+  for (const Answer& answer : q.answers)
+    if (!answer.incomplete) newest = std::max(newest, answer.version);
+  return newest;
+}
+
+}  // namespace doubts
+
+bool is_in_doubt(const Question& q, Version winner) { return !doubts::periods_in_doubt(q, winner).empty(); }
+
+// A flush reaches every replica, so a witness that has nothing above the winner proves that there was none.
+bool may_drop_flushed(const Question& q, Version winner) {
+  if (doubts::newest_of(q) <= winner) return false;
+  return std::ranges::any_of(doubts::exposed_periods(q, winner), [&](const Period* period) {
+    return std::ranges::none_of(q.answers, [&](const Answer& answer) {
+      return doubts::is_witness(*period, answer, winner) && answer.version <= winner;
+    });
+  });
+}
+
+bool began_unwritten(const Question& q) {
+  for (std::size_t i = 0; q.declared_at != 0 && i + 1 < q.periods.size(); ++i)
+    if (q.periods[i + 1].log_index > q.created_index)
+      return std::ranges::any_of(q.answers,
+                                 [&](const Answer& answer) { return doubts::is_witness(q.periods[i], answer, {}); });
+  return false;
+}
+
+AwaitedReplicas awaited_for_winner(const Question& q, Version winner) {
+  return doubts::awaited_in(q, doubts::periods_in_doubt(q, winner));
+}
+
+AwaitedReplicas awaited_for_lost(const Question& q) {
+  if (!q.redundancy.coded()) return awaited_for_winner(q, {});
+  return doubts::awaited_in(q, doubts::exposed_periods(q, doubts::newest_of(q)));
+}
+
+}  // namespace sd::replication

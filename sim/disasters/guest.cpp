@@ -1,0 +1,101 @@
+#include "sim/disasters/guest.hpp"
+
+#include <algorithm>
+
+namespace sd::sim::disasters {
+namespace guests {
+// Cells of one object that are adjacent.
+constexpr std::array<std::pair<std::size_t, std::size_t>, 3> runs{{{0, 6}, {6, 10}, {10, 12}}};
+}  // namespace guests
+
+void Guest::resume(Time mean_gap) {
+  mean_gap_ = mean_gap;
+  if (mean_gap == 0 || std::exchange(is_scheduled_, true)) return;
+  stage_.after(1 + stage_.decisions.choose(Site::operate, 2 * mean_gap), [this] { next(); });
+}
+
+void Guest::pause() {
+  mean_gap_ = 0;
+  stage_.until([this] { return !is_busy_; }, seconds(30));
+}
+
+Guest::Change Guest::draw() {
+  Image* image = &stage_.any_of(images_);
+  if (image->is_snapshot()) image = &images_.front();
+  const std::size_t object = std::size_t{stage_.below(stage_.plan.objects)} * cells_per_object;
+  const auto [first, end] = stage_.any_of(guests::runs);
+  const std::size_t unit = stage_.one_in(12) ? 1 : 2;
+  const std::size_t from = first + unit * stage_.below((end - first) / unit);
+  const Kind kind = stage_.one_in(4) ? static_cast<Kind>(stage_.below(4)) : Kind::flushed;
+  if (kind == Kind::trim && stage_.one_in(4)) return {image, object, object + cells_per_object, kind};
+  return {image, object + from, object + from + unit * (1 + stage_.below((end - from) / unit)), kind};
+}
+
+// It reads first, because a write that gets no reply may happen at any later time, which weakens the checks.
+void Guest::next() {
+  is_scheduled_ = false;
+  const std::vector<NodeMachine*> serving = stage_.main().serving();
+  if (mean_gap_ == 0 || is_busy_ || serving.empty()) return resume(mean_gap_);
+  const NodeMachine& machine = *stage_.any_of(serving);
+  const Change change = draw();
+  const auto done = [this](bool) {
+    is_busy_ = false;
+    resume(mean_gap_);
+  };
+  is_busy_ = true;
+  stage_.main().send(machine, client::VdiRead{change.image->name, offset_of(change.first), cell_bytes},
+                     [=, this, &machine](const Reply& reply) {
+                       reply&& machine.running() ? send(machine, change, done) : done(false);
+                     });
+}
+
+void Guest::send(const NodeMachine& machine, const Change& change, const std::function<void(bool)>& done) {
+  const std::span cells = std::span(change.image->cells).subspan(change.first, change.end - change.first);
+  std::string data;
+  for (Cell& cell : cells)
+    data += bytes_of(cell.history.emplace_back(change.kind < Kind::zeros ? ++last_stamp_ << 8 | 0x5a : 0));
+  // Nobody can tell which part of a block was overwritten, so a copy that returns fills none of it.
+  for (const std::size_t edge : {change.first, change.end})
+    if (edge % 2 != 0 && has_met_disaster)
+      change.image->cells[edge == change.first ? edge - 1 : edge].may_be_lost = true;
+  const cluster::Vdi* vdi = stage_.main().state().find(change.image->name);
+  const Vid entry = vdi && vdi->successor == 0 ? vdi->vid : 0;
+  const std::string& name = change.image->name;
+  const std::uint64_t offset = offset_of(change.first);
+  stage_.trace("guest", "changes cells " + std::to_string(change.first) + " to " + std::to_string(change.end - 1) +
+                            " of " + name + ", kind " + std::to_string(static_cast<int>(change.kind)) +
+                            ", last stamp " + std::to_string(cells.back().history.back()));
+  const auto on_reply = [=, this](const Reply& reply) {
+    const bool ok = error_of(reply).empty();
+    if (!ok) stage_.trace("guest", error_of(reply));
+    writes_ += ok ? 1 : 0;
+    for (Cell& cell : cells) {
+      if (!reply) cell.late.push_back(cell.history.back());
+      if (ok && (change.kind == Kind::flushed || change.kind == Kind::zeros)) cell.on_flushed(entry);
+      // The same holds for a write that may never have been acknowledged.
+      if (!ok && has_met_disaster) cell.may_be_lost = true;
+    }
+    done(ok);
+  };
+  if (change.kind != Kind::trim)
+    return stage_.main().send(machine, client::VdiWrite{name, offset, change.kind != Kind::unflushed, {}}, on_reply,
+                              data);
+  const std::uint64_t length = cells.size() == cells_per_object ? limits::object_size : data.size();
+  stage_.main().send(machine, client::VdiDiscard{name, offset, length}, on_reply);
+}
+
+bool Guest::fill(Image& image, std::uint32_t first, std::uint32_t end) {
+  for (std::size_t object = first; object < end; ++object)
+    for (const auto& [from, to] : guests::runs) {
+      const std::vector<NodeMachine*> serving = stage_.main().serving();
+      if (serving.empty()) return false;
+      const auto result = std::make_shared<std::optional<bool>>();
+      send(*stage_.any_of(serving), {&image, object * cells_per_object + from, object * cells_per_object + to},
+           [result](bool ok) { *result = ok; });
+      stage_.wait_for([&] { return result->has_value(); });
+      if (!result->value_or(false)) return false;
+    }
+  return true;
+}
+
+}  // namespace sd::sim::disasters

@@ -1,0 +1,185 @@
+#include "sim/disasters/hardware.hpp"
+
+#include <algorithm>
+
+namespace sd::sim::disasters {
+
+Time Hardware::draw_return() {
+  return !stage_.plan.returns || stage_.one_in(3)
+             ? never
+             : stage_.now + seconds(stage_.one_in(3) ? 2 + stage_.below(6) : 10 + stage_.below(30));
+}
+
+void Hardware::assess() {
+  if (stage_.main().state().applied > state_.applied) state_ = stage_.main().state();
+  std::set<Drive> destroyed;
+  std::set<Drive> away;
+  for (const auto& each : stage_.main().world.nodes)
+    for (std::uint8_t number = 0; number < each->drives(); ++number) {
+      const Drive drive{each->id(), number};
+      if (drives_.contains(drive) ? drives_.at(drive) == never : is_dead(each->id()))
+        destroyed.insert(drive);
+      else if (drives_.contains(drive) || nodes_.contains(each->id()))
+        away.insert(drive);
+    }
+  remnants_.assess(state_, destroyed, away);
+}
+
+bool Hardware::may_stop(const NodeMachine& machine) const {
+  const std::vector<NodeMachine*> serving = stage_.main().serving();
+  const auto is_up = [&](NodeId voter) {
+    return std::ranges::any_of(
+        serving, [&](const NodeMachine* each) { return each != &machine && each->standing().id == voter; });
+  };
+  const std::vector<NodeId> voters = status_of(machine).voters;
+  const auto will_run =
+      std::ranges::count_if(stage_.main().world.nodes, [&](const auto& each) { return !nodes_.contains(each->id()); });
+  return stage_.plan.majority ? will_run > 1 : 2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
+}
+
+// Not `for_long`: the node misses some writes, and returns by itself.
+void Hardware::fail_one(bool for_long) {
+  NodeMachine& victim = *stage_.any_of(stage_.main().world.nodes);
+  if (!victim.running()) return;
+  if (stage_.main().state().applied > state_.applied) state_ = stage_.main().state();
+  const std::vector<std::uint8_t> used = victim.disks_in_use();
+  if (for_long && used.size() > 1 && (stage_.one_in(2) || !may_stop(victim))) {
+    const std::uint8_t number = used[1 + stage_.below(used.size() - 1)];
+    stage_.trace("faults", "drive " + std::to_string(number) + " of " + victim.name() + " fails");
+    drives_[{victim.id(), number}] = draw_return();
+    victim.disconnect_drive(number);
+  } else if (may_stop(victim)) {
+    const Time back = nodes_[victim.id()] = for_long ? draw_return() : stage_.now;
+    stage_.trace("faults", victim.name() + (back == never ? " is dead" : " fails"));
+    for (const std::uint8_t number : used)
+      if (back == never && stage_.plan.returns && stage_.one_in(2)) drives_[{victim.id(), number}] = draw_return();
+    victim.die(stage_.one_in(2));
+  } else {
+    return;
+  }
+  assess();
+}
+
+void Hardware::lose_directories() {
+  stage_.trace("faults", "data directories are lost");
+  assess();
+  const bool by_power = stage_.one_in(2);
+  const MachineId spared = stage_.one_in(4) ? stage_.below(stage_.plan.cluster.nodes) : stage_.plan.cluster.nodes;
+  for (const auto& each : stage_.main().world.nodes) each->die(by_power);
+  for (const auto& each : stage_.main().world.nodes) {
+    if (each->id() != spared) each->lose_directory();
+    if (each->id() != spared) drives_[{each->id(), 0}] = never;
+    nodes_[each->id()] = stage_.now;
+  }
+  assess();
+  for (const auto& each : stage_.main().world.nodes) {
+    drives_.erase({each->id(), 0});
+    start(each->id());
+  }
+}
+
+void Hardware::strike(const std::function<void()>& meanwhile) {
+  guest_.has_met_disaster = true;
+  const auto write_a_while = [&] {
+    stage_.pass(stage_.one_in(3) ? milliseconds(stage_.below(200)) : seconds(2) + milliseconds(stage_.below(2000)));
+    meanwhile();
+  };
+  if (stage_.plan.full_drives) {
+    NodeMachine& full = *stage_.any_of(stage_.main().world.nodes);
+    full.disk.config.capacity = full.disk.used() + (1100U + stage_.below(800)) * 1024;
+    if (full.running()) full.tell_space();
+  }
+  if (stage_.plan.directories) return lose_directories();
+  const std::uint32_t absences = stage_.one_in(2) ? stage_.plan.cluster.copies - 1 : 0;
+  for (std::uint32_t i = 0; i < absences; ++i) fail_one(false);
+  if (absences > 0) write_a_while();
+  for (std::uint32_t left = stage_.plan.cluster.copies - absences + stage_.below(2); left > 0; --left) {
+    fail_one(true);
+    if (left > 1 && stage_.one_in(2)) write_a_while();
+  }
+  for (const auto& [node, back] : std::map(nodes_))
+    if (back <= stage_.now) start(node);
+}
+
+void Hardware::restart_one() {
+  NodeMachine& victim = *stage_.any_of(stage_.main().world.nodes);
+  if (!stage_.main().is_current(victim)) return;
+  const bool by_power = stage_.one_in(3);
+  if (by_power) assess();
+  victim.die(by_power);
+  if (by_power) assess();
+  stage_.pass(milliseconds(stage_.below(1500)));
+  victim.start();
+}
+
+void Hardware::free_space() {
+  for (const auto& each : stage_.main().world.nodes) {
+    each->disk.config.capacity = stage_.plan.cluster.disk.capacity;
+    if (each->running()) each->tell_space();
+  }
+}
+
+void Hardware::repair_all() {
+  for (auto& [node, back] : nodes_) back = back == never ? never : 0;
+  for (auto& [drive, back] : drives_) back = back == never ? never : 0;
+}
+
+bool Hardware::can_start(MachineId node) const { return nodes_.contains(node) && nodes_.at(node) <= stage_.now; }
+
+bool Hardware::can_use(Drive drive) const {
+  return drives_.contains(drive) && drives_.at(drive) <= stage_.now && !salvaged_.contains(drive);
+}
+
+std::vector<Drive> Hardware::usable_drives_of_dead() const {
+  std::vector<Drive> usable;
+  for (const auto& [drive, back] : drives_)
+    if (is_dead(drive.first) && can_use(drive)) usable.push_back(drive);
+  return usable;
+}
+
+void Hardware::start(MachineId node) {
+  nodes_.erase(node);
+  machine(node).start();
+}
+
+// A node that has gone on without the drive salvages it instead.
+void Hardware::take_back(MachineId node) {
+  NodeMachine& its = machine(node);
+  its.die(false);
+  for (std::uint8_t number = 1; number < its.drives(); ++number)
+    if (can_use({node, number})) its.take_drive_back(number);
+  its.start();
+  stage_.until([&] { return !its.running() || status_of(its).open; }, seconds(10));
+  for (const std::uint8_t number : its.disks_in_use()) drives_.erase({node, number});
+  has_lost_a_witness = has_lost_a_witness || (its.running() && status_of(its).lost_writes);
+}
+
+void Hardware::on_salvaged(Drive drive) {
+  salvaged_.insert(drive);
+  has_lost_a_witness = true;
+}
+
+void Hardware::on_exit(MachineId node) {
+  nodes_[node] = never;
+  for (std::uint8_t number = 0; number < machine(node).drives(); ++number) drives_.try_emplace({node, number}, 0);
+}
+
+void Hardware::replace(MachineId node) {
+  NodeMachine& its = machine(node);
+  its.die(true);
+  its.wipe();
+  for (std::uint8_t number = 0; number < its.drives(); ++number) {
+    its.disk.reconnect(number);
+    drives_.erase({node, number});
+    salvaged_.erase({node, number});
+  }
+  start(node);
+}
+
+bool Hardware::has_drives_to_salvage(MachineId node) const {
+  return std::ranges::any_of(drives_, [&](const auto& each) {
+    return each.first.first == node && each.second != never && !salvaged_.contains(each.first);
+  });
+}
+
+}  // namespace sd::sim::disasters

@@ -1,0 +1,54 @@
+// The machines and drives of the main cluster: which have failed, and which of those can be made to work again.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "sim/disasters/remnants.hpp"
+
+namespace sd::sim::disasters {
+
+class Hardware {
+ public:
+  Hardware(Stage& stage, Guest& guest, Remnants& remnants) : stage_(stage), guest_(guest), remnants_(remnants) {}
+
+  // Failures beyond the redundancy, with writes in between. It calls `meanwhile` after those.
+  void strike(const std::function<void()>& meanwhile);
+  void restart_one();  // for a moment, perhaps by a loss of power
+  void free_space();
+  // Whatever can be repaired is from now on.
+  void repair_all();
+
+  // --- For the operator
+  [[nodiscard]] bool can_start(MachineId node) const;
+  [[nodiscard]] bool is_dead(MachineId node) const { return nodes_.contains(node) && nodes_.at(node) == never; }
+  [[nodiscard]] bool can_use(Drive drive) const;
+  [[nodiscard]] std::vector<Drive> usable_drives_of_dead() const;  // that were not salvaged yet
+  void start(MachineId node);
+  void take_back(MachineId node);
+  void on_salvaged(Drive drive);
+  void on_exit(MachineId node);  // it cannot rejoin, but its drives work
+  [[nodiscard]] bool has_failed(MachineId node) const { return nodes_.contains(node); }
+  [[nodiscard]] bool has_drives_to_salvage(MachineId node) const;
+  void replace(MachineId node);  // by a new machine at its address
+
+  bool has_lost_a_witness = false;  // some drive that returns cannot vouch for its copies
+
+ private:
+  NodeMachine& machine(MachineId node) { return *stage_.main().world.nodes[node]; }
+  Time draw_return();
+  [[nodiscard]] bool may_stop(const NodeMachine& machine) const;
+  void fail_one(bool for_long);
+  void lose_directories();
+  void assess();
+
+  Stage& stage_;
+  Guest& guest_;
+  Remnants& remnants_;
+  cluster::State state_;             // the newest that was seen
+  std::map<MachineId, Time> nodes_;  // that have failed, and when they can start
+  std::map<Drive, Time> drives_;     // likewise; those of a dead node are not listed if they died with it
+  std::set<Drive> salvaged_;
+};
+
+}  // namespace sd::sim::disasters

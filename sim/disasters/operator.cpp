@@ -1,0 +1,174 @@
+#include "sim/disasters/operator.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+#include "core/admin/cluster_view.hpp"
+#include "core/health/cluster_check.hpp"
+#include "core/node/drive_salvage.hpp"
+
+namespace sd::sim::disasters {
+
+std::vector<client::Finding> Operator::findings() const {
+  std::vector<client::Finding> all;
+  for (const auto& machine : stage_.main().world.nodes) {
+    if (!stage_.main().is_current(*machine)) continue;
+    for (client::Finding& finding : client::check_cluster(machine->node()->state(), status_of(*machine)).findings)
+      if (finding.severity != client::Severity::note || !finding.remedies.empty()) all.push_back(std::move(finding));
+  }
+  return all;
+}
+
+NodeMachine* Operator::machine_of(NodeId id) {
+  return machines_.contains(id) ? stage_.main().world.nodes[machines_.at(id)].get() : nullptr;
+}
+
+bool Operator::order(const std::string& what, const client::SdRequest& request, const NodeMachine* at) {
+  const std::string error = error_of(at ? stage_.call(stage_.main(), *at, request) : stage_.call(request));
+  stage_.trace("operator", what + ": " + (error.empty() ? "done" : error));
+  return error.empty();
+}
+
+bool Operator::act() {
+  for (const auto& machine : stage_.main().world.nodes)
+    if (machine->running() && status_of(*machine).open && !machines_.contains(machine->standing().id)) {
+      std::erase_if(machines_, [&](const auto& each) { return each.second == machine->id(); });
+      machines_[machine->standing().id] = machine->id();
+    }
+  std::vector<client::Remedy> remedies;
+  for (const client::Finding& finding : findings())
+    for (const client::Remedy& remedy : finding.remedies)
+      if (std::ranges::count(remedies, remedy) == 0) remedies.push_back(remedy);
+  for (std::size_t i = remedies.size(); i > 1; --i) std::swap(remedies[i - 1], remedies[stage_.below(i)]);
+  if (!gives_up_early)
+    std::ranges::stable_partition(remedies, [](const client::Remedy& each) { return !each.gives_up_data(); });
+  const bool machines_first = !gives_up_early || stage_.one_in(3);
+  return (machines_first && look_after_machines()) ||
+         std::ranges::any_of(remedies, [this](const client::Remedy& each) { return apply(each); }) ||
+         look_after_machines();
+}
+
+bool Operator::look_after_machines() {
+  Datacenter& site = stage_.main();
+  const std::vector<NodeMachine*> serving = site.serving();
+  for (const auto& machine : site.world.nodes) {
+    const MachineId node = machine->id();
+    if (hardware_.can_start(node)) return hardware_.start(node), true;
+    // One that has missed two forced recoveries is ignored.
+    if (!machine->running() || site.is_current(*machine) || serving.empty())
+      outside_since_.erase(node);
+    else if (stage_.now > outside_since_.try_emplace(node, stage_.now).first->second + seconds(20))
+      machine->die(false);
+    if (!machine->running() && !hardware_.has_failed(node)) {
+      if (site.founded_at == 0) stage_.fail(machine->name() + " has exited");
+      hardware_.on_exit(node);
+    }
+  }
+  if (serving.empty()) return false;
+  for (const Drive& drive : hardware_.usable_drives_of_dead())
+    if (salvage(*stage_.any_of(serving), drive)) return true;
+  for (const auto& machine : site.world.nodes)
+    if (hardware_.is_dead(machine->id()) && !hardware_.has_drives_to_salvage(machine->id()) &&
+        (!gives_up_early || stage_.one_in(4)))
+      return hardware_.replace(machine->id()), true;
+  return false;
+}
+
+bool Operator::apply(const client::Remedy& remedy) {
+  namespace action = client::remedy;
+  if (remedy.action == action::replace_log) return replace_log();
+  if (remedy.action == action::declare_lost) return declare_lost(remedy.node);
+  const cluster::State& state = stage_.main().state();
+  if (remedy.action == action::accept_damage) {
+    client::DeclareLoss loss{.drives = client::missing_drives(state), .damaged = true};
+    std::erase_if(loss.drives, [](const client::MissingDrives& each) { return !each.node_is_damaged; });
+    // The finding says to wait for recovery first.
+    return state.missing().empty() && stage_.one_in(6) && order(remedy.command(), loss);
+  }
+  NodeMachine* machine = machine_of(remedy.node);
+  if (!machine) return false;
+  const MachineId node = machine->id();
+  if (remedy.action == action::start_node) return hardware_.can_start(node) && (hardware_.start(node), true);
+  if (remedy.action == action::drain_node)
+    return hardware_.is_dead(node) && stage_.one_in(8) && order(remedy.command(), client::NodeDrain{remedy.node, true});
+  if (!machine->running()) return false;
+  if (remedy.action == action::take_back_drives) {
+    for (std::uint8_t number = 1; number < machine->drives(); ++number)
+      if (hardware_.can_use({node, number}) && machine->disk.has_failed(number))
+        return stage_.trace("operator", "takes back the drives of " + machine->name()), hardware_.take_back(node), true;
+    return false;
+  }
+  const Drive drive{node, remedy.subject.starts_with('/') ? static_cast<std::uint8_t>(remedy.subject.back() - '0') : 0};
+  if (remedy.action == action::salvage_drive) return hardware_.can_use(drive) && salvage(*machine, drive);
+  const bool may_help = hardware_.has_drives_to_salvage(node) &&
+                        (!hardware_.can_use(drive) || !state.losses.empty() || state.epochs.size() > 1);
+  return remedy.action == action::dismiss_drive && !may_help &&
+         order(remedy.command(), client::DismissDrive{remedy.subject}, machine);
+}
+
+bool Operator::declare_lost(NodeId id) {
+  const cluster::State& state = stage_.main().state();
+  client::DeclareLoss loss;
+  for (const client::MissingDrives& missing : client::missing_drives(state))
+    if (missing.node == id) loss.drives.push_back(missing);
+  if (!state.is_up(id)) loss.nodes.push_back(id);
+  // A node that only restarts is not worth it, even for a hasty operator.
+  const NodeMachine* machine = machine_of(id);
+  if (loss.drives.empty() && (loss.nodes.empty() || (machine && machine->running() && !gives_up_early))) return false;
+  return order(client::Remedy{std::string(client::remedy::declare_lost), id}.command(), loss);
+}
+
+bool Operator::replace_log() {
+  Datacenter& site = stage_.main();
+  std::vector<NodeMachine*> survivors;
+  client::RecoverForce force{true};
+  for (const auto& machine : site.world.nodes) {
+    if (!machine->running()) continue;
+    const NodeStatus status = status_of(*machine);
+    if (status.open && status.last_index < site.founded_at) continue;
+    if (!status.open || status.leader_id != 0 || (status.starting && !status.has_lost_log)) return false;
+    survivors.push_back(machine.get());
+    force.survivors.push_back(status.id);
+  }
+  // The manual asks for a majority that cannot be started, and for a survivor with the newest group.
+  const auto has_log = [](const NodeMachine* machine) { return !status_of(*machine).has_lost_log; };
+  if (survivors.empty()) return false;
+  NodeMachine& newest = *std::ranges::max(survivors, {}, [](const NodeMachine* machine) {
+    const NodeStatus status = status_of(*machine);
+    return std::tuple(status.last_term, status.last_index, status.member);
+  });
+  const NodeStatus before = status_of(newest);
+  const auto votes = std::ranges::count_if(survivors, [&](const NodeMachine* each) {
+    return has_log(each) && std::ranges::count(before.voters, each->standing().id) > 0;
+  });
+  if (2 * votes > std::ssize(before.voters) || !order("replaces the log at " + newest.name(), force, &newest))
+    return false;
+  if (stage_.until(
+          [&] { return newest.running() && status_of(newest).group != before.group && newest.standing().serving; },
+          seconds(20)))
+    site.founded_at = before.last_index + cluster::LogEnd::index_jump / 2;
+  else
+    stage_.fail("the founder does not serve" + site.world.troubles(), Violation::Class::liveness);
+  return true;
+}
+
+bool Operator::salvage(NodeMachine& host, Drive drive) {
+  const cluster::State& state = stage_.main().state();
+  if (!DriveSalvage::objection(state).empty()) {
+    if (state.epochs.size() > 1 || !hardware_.is_dead(drive.first)) return false;
+    return hardware_.on_salvaged(drive), true;  // nothing is lost
+  }
+  const std::string path = NodeMachine::drive_path(drive.first, drive.second);
+  if (!order("salvages " + path + " at " + host.name(),
+             client::NodeDiskChange{path, client::DiskChange::plug, {.salvage = true}}, &host))
+    return false;
+  const auto state_of_drive = [&] {
+    return host.running() ? status_of(host).disks.back().state : DiskStatus::State::refused;
+  };
+  if (stage_.until([&] { return state_of_drive() != DiskStatus::State::starting; }, seconds(20)) &&
+      state_of_drive() == DiskStatus::State::gone)
+    hardware_.on_salvaged(drive);
+  return true;
+}
+
+}  // namespace sd::sim::disasters

@@ -1,0 +1,36 @@
+// What a seed draws for a run that exceeds the redundancy.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sim/config.hpp"
+#include "sim/decision_log.hpp"
+
+namespace sd::sim::disasters {
+
+using Words = std::vector<std::string>;
+
+struct Plan {
+  Config cluster;
+  std::uint32_t objects = 0;  // of each VDI
+  bool coded = false, drives = false, extents = false, shards = false;
+  bool snapshots = false, conversions = false, full_drives = false, restarts = false;
+  bool majority = false;     // it may be lost
+  bool directories = false;  // all data directories are lost, instead of nodes or drives
+  bool returns = false;      // some of what was lost comes back
+  bool twice = false;        // a second disaster follows
+  bool hasty = false;        // the operator gives up data before trying the other remedies
+  bool mirror = false;       // a second cluster receives a VDI, which is also backed up. Never drawn
+};
+
+// Why these words are no plan; empty if they are one. A word is SWITCH=0 or 1: see `to_text`.
+std::string check_words(const Words& words);
+// `words` must have passed that check.
+Plan draw_plan(Decisions& decisions, const Words& words);
+std::vector<std::pair<std::string, bool>> switches_of(const Plan& plan);
+std::string to_text(const Plan& plan);
+
+}  // namespace sd::sim::disasters

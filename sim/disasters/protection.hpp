@@ -1,0 +1,50 @@
+// Mirrors the first VDI to a second cluster, and backs it up.
+//
+// - The secondary never goes back to older data, until the operator has acknowledged a loss.
+// - A backup that succeeds has what its snapshot reads as.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "core/mirror/agent.hpp"
+#include "sim/disasters/guest.hpp"
+#include "sim/protection/backup_archive.hpp"
+
+namespace sd::sim::disasters {
+
+class Protection {
+ public:
+  Protection(Stage& stage, Images& images, std::unique_ptr<protection::BackupArchive> archive)
+      : stage_(stage), images_(images), archive_(std::move(archive)), agents_(stage.plan.cluster.nodes) {}
+
+  void begin();
+  // These need a paused guest. False: it did not succeed in time.
+  bool sync(Time limit);
+  bool back_up();
+  void check_secondary();
+  void on_acknowledged() { is_acknowledged_ = true; }
+
+ private:
+  struct Process {
+    std::unique_ptr<mirror::Agent> agent;
+    std::uint32_t incarnation = 0;
+    std::map<mirror::Destination, std::uint64_t> connections;
+  };
+  using Input = std::function<void(mirror::Agent&, mirror::Effects&)>;
+
+  void tick();
+  void feed(MachineId node, const Input& input);
+  bool save(const std::string& tag);
+
+  Stage& stage_;
+  Images& images_;
+  std::unique_ptr<protection::BackupArchive> archive_;
+  std::vector<Process> agents_;
+  std::vector<std::size_t> received_;  // for each cell, the position in its history that the secondary has reached
+  bool is_acknowledged_ = false;
+  std::uint64_t runs_ = 0, last_connection_ = 0;
+};
+
+}  // namespace sd::sim::disasters

@@ -1,0 +1,87 @@
+#include "sim/disasters/reader.hpp"
+
+#include <algorithm>
+
+namespace sd::sim::disasters {
+namespace reading {
+
+bool is_io_error(const Reply& reply) {
+  const auto* failure = reply ? std::get_if<client::Failure>(&*reply) : nullptr;
+  return failure && failure->error == client::SdError::eio;
+}
+
+// False: a block of the range is unreadable.
+bool read_cells(Stage& stage, Datacenter& site, const Image& image, std::size_t first, std::size_t end,
+                Readings& readings) {
+  const std::uint64_t offset = offset_of(first);
+  const auto length = static_cast<std::uint32_t>(offset_of(end - 1) + cell_bytes - offset);
+  const Reply reply = stage.call(site, client::VdiRead{image.name, offset, length});
+  const client::Data* data = protection::data_of(reply);
+  for (std::size_t cell = first; cell < end; ++cell) {
+    readings[cell] = {is_io_error(reply) ? Reading::Kind::unreadable : Reading::Kind::no_reply};
+    if (!data) continue;
+    const std::optional<Stamp> stamp =
+        stamp_in(std::string_view(data->bytes).substr(offset_of(cell) - offset, cell_bytes));
+    readings[cell] = {Reading::Kind::data, stamp.value_or(1)};
+    if (!stamp || !image.cells[cell].has_been(*stamp))
+      stage.fail("no guest wrote this: " + describe(image, cell, readings[cell]));
+  }
+  return !is_io_error(reply);
+}
+
+std::optional<std::vector<client::LostRange>> recorded_loss(Stage& stage, const Image& image) {
+  std::vector<client::LostRange> ranges;
+  std::uint64_t next = 0;
+  do {
+    const auto page = protection::decoded<client::LossPage>(stage.call(client::VdiLoss{image.name, next}));
+    if (!page) return {};
+    ranges.insert(ranges.end(), page->ranges.begin(), page->ranges.end());
+    next = page->next;
+  } while (next != 0);
+  return ranges;
+}
+
+bool is_listed(const std::vector<client::LostRange>& ranges, std::size_t cell, const Reading& reading) {
+  return std::ranges::any_of(ranges, [&, offset = offset_of(cell)](const client::LostRange& range) {
+    return offset >= range.offset && offset < range.offset + range.length &&
+           (range.unreadable || reading.kind == Reading::Kind::data);
+  });
+}
+
+}  // namespace reading
+
+std::string describe(const Image& image, std::size_t cell, const Reading& reading) {
+  const Cell& model = image.cells[cell];
+  return "cell " + std::to_string(cell) + " of " + image.name + " (object " + std::to_string(cell / cells_per_object) +
+         ") " + (reading.kind == Reading::Kind::data ? "has " + std::to_string(reading.stamp) : "cannot be read") +
+         " instead of " + std::to_string(model.history[model.flushed]);
+}
+
+Readings read_all(Stage& stage, Datacenter& site, const Image& image) {
+  Readings readings(image.cells.size());
+  for (std::size_t first = 0; first < readings.size() && !stage.failed(); first += cells_per_object) {
+    if (!reading::read_cells(stage, site, image, first, first + cells_per_object, readings))
+      for (std::size_t cell = first; cell < first + cells_per_object; cell += 2)
+        reading::read_cells(stage, site, image, cell, cell + 2, readings);
+    if (readings[first].kind == Reading::Kind::no_reply) break;
+  }
+  return readings;
+}
+
+// A copy that returns may change a cell, and end its record, between the read and the list.
+Readings read_and_check(Stage& stage, const Image& image) {
+  Readings readings = read_all(stage, stage.main(), image);
+  std::optional<std::vector<client::LostRange>> ranges;
+  for (std::size_t cell = 0; cell < readings.size() && !stage.failed(); ++cell) {
+    for (unsigned tries = 0; is_wrong(image.cells[cell], readings[cell]); ++tries) {
+      if (!ranges || tries > 0) ranges = reading::recorded_loss(stage, image);
+      if (!ranges) return readings;
+      if (reading::is_listed(*ranges, cell, readings[cell])) break;
+      if (tries == 2) return stage.fail("a loss is silent: " + describe(image, cell, readings[cell])), readings;
+      reading::read_cells(stage, stage.main(), image, cell, cell + 1, readings);
+    }
+  }
+  return readings;
+}
+
+}  // namespace sd::sim::disasters

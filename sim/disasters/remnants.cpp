@@ -1,0 +1,124 @@
+#include "sim/disasters/remnants.hpp"
+
+#include <algorithm>
+
+#include "core/store/store.hpp"
+
+namespace sd::sim::disasters {
+namespace remnants {
+
+// Opens the store of one drive, and waits for each call.
+class OfflineStore {
+ public:
+  OfflineStore(SimDisk& disk, std::uint8_t number, const NodeOptions& node, BufferPool& pool)
+      : disk_(disk), store_(options_of(disk.extents(number), number, node), pool, 1) {
+    store_.open(0, effects_);
+    answer();
+  }
+
+  [[nodiscard]] const Store& store() const { return store_; }
+  StoreDone query(ObjectKey key) { return store_.query(0, 1, key, effects_), answer(); }
+  StoreDone read(ObjectKey key) { return store_.read(0, 1, key, 0, used_bytes, effects_), answer(); }
+
+ private:
+  static StoreOptions options_of(ExtentDrive extents, std::uint8_t number, const NodeOptions& node) {
+    StoreOptions options;
+    options.disk = number;
+    options.must_exist = true;
+    options.journal_bytes = node.journal_bytes;
+    options.extent_bytes = extents.extent_bytes;
+    options.replay_window_bytes = 32U << 10;
+    options.probe_bytes = 0;
+    return options;
+  }
+
+  StoreDone answer() {
+    store_.flush_batch(0, effects_);
+    while (!effects_.disk.empty())
+      for (DiskOp& op : std::exchange(effects_.disk, {}))
+        store_.on_disk(0, disk_.finish(disk_.start(0, std::move(op)).slot), effects_);
+    std::vector<StoreDone> done = std::exchange(effects_.done, {});
+    return done.empty() ? StoreDone{} : std::move(done.back());
+  }
+
+  SimDisk& disk_;
+  StoreEffects effects_;
+  Store store_;
+};
+
+std::set<Stamp> stamps_in(const StoreDone& read) {
+  std::string bytes;
+  for (const Slice& slice : read.data) bytes += slice.text();
+  std::set<Stamp> stamps;
+  for (std::size_t at = 0; at < bytes.size(); at += cell_bytes)
+    if (const auto stamp = stamp_in(std::string_view(bytes).substr(at, cell_bytes)); stamp.value_or(0) != 0)
+      stamps.insert(*stamp);
+  return stamps;
+}
+
+}  // namespace remnants
+
+void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
+  BufferPool& pool = stage_.main().world.pool;
+  Decisions decisions(1);
+  SimDisk disk(pool, decisions, {});
+  disk.restore(*machine.disk.image());
+  for (std::uint8_t number = 0; number < machine.drives(); ++number) {
+    remnants::OfflineStore drive(disk, number, machine.options(), pool);
+    if (!drive.store().ready()) continue;
+    for (const Oid oid : drive.store().objects())
+      for (const std::uint8_t strip : oid.is_remains() ? std::vector<std::uint8_t>{} : drive.store().strips(oid)) {
+        const StoreDone found = drive.query({oid, strip});
+        const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
+        if (found.info.incomplete) continue;
+        newest_[oid] = std::max(newest_[oid], version);
+        copies[oid].push_back({{machine.id(), number},
+                               strip,
+                               version,
+                               oid.is_data() ? remnants::stamps_in(drive.read({oid, strip})) : std::set<Stamp>{}});
+      }
+  }
+}
+
+bool Remnants::is_intact(const cluster::Vdi& entry, Oid oid, const Copies& copies,
+                         const std::set<Drive>& without) const {
+  const auto newest = newest_.find(oid);
+  if (newest == newest_.end() || !copies.contains(oid)) return newest == newest_.end();
+  std::set<std::uint8_t> strips;
+  for (const Copy& copy : copies.at(oid))
+    if (copy.version == newest->second && !without.contains(copy.drive)) strips.insert(copy.strip);
+  return strips.size() >= entry.redundancy(oid).data;
+}
+
+void Remnants::assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away) {
+  Copies copies;
+  for (const auto& machine : stage_.main().world.nodes) add_copies(*machine, copies);
+  std::set<Drive> absent = destroyed;
+  absent.insert(away.begin(), away.end());
+  for (Image& image : images_) {
+    const cluster::Vdi* vdi = state.find(image.name);
+    for (std::size_t number = 0; vdi && number < image.cells.size(); ++number) {
+      Cell& cell = image.cells[number];
+      const auto index = static_cast<std::uint32_t>(number / cells_per_object);
+      const auto has_stamp = [&](const Copy& copy) {
+        return !destroyed.contains(copy.drive) && copy.stamps.contains(cell.history[cell.flushed]);
+      };
+      const auto own = copies.find(Oid::data(vdi->vid, index));
+      if (cell.flushed_in == vdi->vid && vdi->successor == 0 && own != copies.end() &&
+          std::ranges::any_of(own->second, has_stamp))
+        continue;
+      // Without an index, nothing shows that an object was never written.
+      const auto can_be_read = [&](const std::set<Drive>& without) {
+        return std::ranges::all_of(entries_read_by(state, *vdi), [&](const cluster::Vdi* entry) {
+          const Oid of_index = Oid::index_object(entry->vid, 0);
+          return (newest_.contains(of_index) || without.empty()) && is_intact(*entry, of_index, copies, without) &&
+                 is_intact(*entry, Oid::data(entry->vid, index), copies, without);
+        });
+      };
+      cell.may_be_lost = cell.may_be_lost || !can_be_read(destroyed);
+      cell.needs_witness = cell.needs_witness || !can_be_read(absent);
+    }
+  }
+}
+
+}  // namespace sd::sim::disasters

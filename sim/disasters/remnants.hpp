@@ -1,0 +1,43 @@
+// Finds out what is physically left, from copies of all drives, and marks the cells that may be lost.
+//
+// A cell has survived if its newest flushed write is in a copy or strip of the VDI's own object. It has also survived
+// if enough copies or strips are left of the newest version of each object and index that a read of it may need.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "sim/disasters/guest.hpp"
+
+namespace sd::sim::disasters {
+
+using Drive = std::pair<MachineId, std::uint8_t>;
+
+class Remnants {
+ public:
+  Remnants(Stage& stage, Images& images) : stage_(stage), images_(images) {}
+
+  // `state` is the newest that any node has had.
+  void assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away);
+
+ private:
+  struct Copy {
+    Drive drive;
+    std::uint8_t strip = 0;
+    Version version;
+    std::set<Stamp> stamps;
+  };
+  using Copies = std::map<Oid, std::vector<Copy>>;
+
+  void add_copies(const NodeMachine& machine, Copies& copies);
+  [[nodiscard]] bool is_intact(const cluster::Vdi& entry, Oid oid, const Copies& copies,
+                               const std::set<Drive>& without) const;
+
+  Stage& stage_;
+  Images& images_;
+  std::map<Oid, Version> newest_;  // that any drive was seen to have
+};
+
+}  // namespace sd::sim::disasters
