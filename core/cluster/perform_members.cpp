@@ -193,6 +193,10 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   if (found == state.members.end()) return {Status::not_found};
   if (found->second.incarnation != forget.incarnation || !state.is_forgettable(found->second)) return {Status::stale};
   state.members.erase(found);
+  if (state.level >= disasters_level) {
+    if (state.former_members.size() == limits::max_members) state.former_members.erase(state.former_members.begin());
+    state.former_members.push_back(forget.id);
+  }
   evict_keepers_at(state, index, forget.id);
   state.journal_marks.erase(forget.id);
   state.scrubs.erase(forget.id);

@@ -72,6 +72,7 @@ void DirectReplica::on_done(Time now, StoreDone& done, std::vector<std::pair<Nod
   reply.nearly_full = rules_.nearly_full;
   reply.chunks = done.chunks;
   reply.journal_full = done.journal_full;
+  reply.note = std::move(done.note);
   member_detail::describe_copy(done.info, reply);
   if (done.status == Status::ok)
     for (Slice& slice : done.data) reply.payload.push_back(std::move(slice));

@@ -44,7 +44,8 @@ void DriveSalvage::on_label(Time now, const DiskDone& done, StoreEffects& out) {
 
 // Another cluster's VDIs can have the same ids.
 bool DriveSalvage::is_of_this_cluster() {
-  return reader_.newest() ? reader_.newest()->header.cluster == state_.uuid : state_.member(former_node_) != nullptr;
+  if (reader_.newest()) return reader_.newest()->header.cluster == state_.uuid;
+  return state_.member(former_node_) || std::ranges::count(state_.former_members, former_node_) > 0;
 }
 
 DriveSalvage::Effects DriveSalvage::advance(Time now, StoreEffects& out) {

@@ -126,6 +126,7 @@ bool RemainsReader::next_step() {
   for (step_ = Step::fetching; chunk_ < limits::chunks_per_object; ++chunk_)
     if (ask_lane()) return false;
   ++lane_;
+  chunk_ = 0;
   step_ = Step::listing;
   return !ask_lane();
 }

@@ -43,6 +43,7 @@ void Guest::next() {
     resume(mean_gap_);
   };
   is_busy_ = true;
+  after_reply = {};
   stage_.main().send(machine, client::VdiRead{change.image->name, offset_of(change.first), cell_bytes},
                      [=, this, &machine](const Reply& reply) {
                        reply&& machine.running() ? send(machine, change, done) : done(false);
@@ -75,6 +76,7 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
       // The same holds for a write that may never have been acknowledged.
       if (!ok && has_met_disaster) cell.may_be_lost = true;
     }
+    if (after_reply && is_busy_) std::exchange(after_reply, {})();
     done(ok);
   };
   if (change.kind != Kind::trim)

@@ -23,6 +23,7 @@ void Hardware::assess() {
         away.insert(drive);
     }
   remnants_.assess(state_, destroyed, away);
+  guest_.after_reply = [this] { assess(); };
 }
 
 bool Hardware::may_stop(const NodeMachine& machine) const {
@@ -176,10 +177,13 @@ void Hardware::replace(MachineId node) {
   start(node);
 }
 
+bool Hardware::is_to_salvage(Drive drive) const {
+  return drives_.contains(drive) && drives_.at(drive) != never && !salvaged_.contains(drive);
+}
+
 bool Hardware::has_drives_to_salvage(MachineId node) const {
-  return std::ranges::any_of(drives_, [&](const auto& each) {
-    return each.first.first == node && each.second != never && !salvaged_.contains(each.first);
-  });
+  return std::ranges::any_of(drives_,
+                             [&](const auto& each) { return each.first.first == node && is_to_salvage(each.first); });
 }
 
 }  // namespace sd::sim::disasters

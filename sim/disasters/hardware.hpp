@@ -29,6 +29,7 @@ class Hardware {
   void on_salvaged(Drive drive);
   void on_exit(MachineId node);  // it cannot rejoin, but its drives work
   [[nodiscard]] bool has_failed(MachineId node) const { return nodes_.contains(node); }
+  [[nodiscard]] bool is_to_salvage(Drive drive) const;  // now or later
   [[nodiscard]] bool has_drives_to_salvage(MachineId node) const;
   void replace(MachineId node);  // by a new machine at its address
 

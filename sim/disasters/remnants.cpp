@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/loss_note.hpp"
 #include "core/store/store.hpp"
 
 namespace sd::sim::disasters {
@@ -56,6 +57,19 @@ std::set<Stamp> stamps_in(const StoreDone& read) {
   return stamps;
 }
 
+std::string describe(ObjectKey key, const StoreDone& copy) {
+  const auto text_of = [](Version version) {
+    return std::to_string(version.log_index()) + "." + std::to_string(version.sequence);
+  };
+  std::string text = to_string(key) + " at " + text_of(copy.info.version);
+  for (const PendingVersion& each : copy.pending) text += " + " + text_of(each.version);
+  const LossNote note = key.oid.is_remains() ? RemainsNote::decode(copy.note).own : LossNote::decode(copy.note);
+  if (!note.empty())
+    text += ", since " + std::to_string(note.since) + " unreadable " + std::to_string(note.unreadable.count()) +
+            ", older " + std::to_string(note.older.count()) + ", fillable " + std::to_string(note.fillable.count());
+  return text + (copy.info.incomplete ? ", incomplete" : "");
+}
+
 }  // namespace remnants
 
 void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
@@ -67,10 +81,12 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
     remnants::OfflineStore drive(disk, number, machine.options(), pool);
     if (!drive.store().ready()) continue;
     for (const Oid oid : drive.store().objects())
-      for (const std::uint8_t strip : oid.is_remains() ? std::vector<std::uint8_t>{} : drive.store().strips(oid)) {
+      for (const std::uint8_t strip : drive.store().strips(oid)) {
         const StoreDone found = drive.query({oid, strip});
         const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
-        if (found.info.incomplete) continue;
+        stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
+                                    remnants::describe({oid, strip}, found));
+        if (found.info.incomplete || oid.is_remains()) continue;
         newest_[oid] = std::max(newest_[oid], version);
         copies[oid].push_back({{machine.id(), number},
                                strip,

@@ -104,6 +104,7 @@ class Run {
     guest_.resume(stage_.one_in(2) ? seconds(2) : milliseconds(300));
     stage_.pass(milliseconds(100 + stage_.below(2000)));
     operator_.act();
+    trace_losses();
     if (stage_.plan.restarts && stage_.one_in(6)) hardware_.restart_one();
     if (stage_.one_in(5)) protect();
     if (!stage_.one_in(4)) return;
@@ -113,6 +114,16 @@ class Run {
     if (stage_.plan.conversions && !stage_.plan.mirror && stage_.one_in(3))
       stage_.call(client::VdiFlatten{"a", stage_.plan.objects});
     read_and_check(stage_, stage_.any_of(images_));
+  }
+
+  void trace_losses() {
+    for (const auto& [vid, record] : stage_.main().state().losses) {
+      std::string text = "loss of " + to_string(Oid::inode(vid)) + ":";
+      for (const auto& [name, objects] : {std::pair(" lost", &record.ranges.lost), {" older", &record.ranges.older}})
+        for (const auto& [first, last] : objects->ranges)
+          text += name + (" " + std::to_string(first)) + "-" + std::to_string(last);
+      stage_.trace("run", text);
+    }
   }
 
   // --- After
@@ -129,6 +140,7 @@ class Run {
         [&] {
           stage_.pass(milliseconds(500));
           const bool has_acted = operator_.act();
+          trace_losses();
           std::string left = has_acted ? "the operator does not come to an end"
                                        : obstacle({"DATA_LOST", "CHANGES_LOST", "MIRROR_", "BLOCKS_LOST"});
           const cluster::State& state = stage_.main().state();
@@ -144,7 +156,8 @@ class Run {
   std::string obstacle(std::initializer_list<std::string_view> excused_codes) {
     if (stage_.main().serving().size() < stage_.plan.cluster.nodes) return "some nodes do not serve";
     for (const client::Finding& finding : operator_.findings())
-      if (finding.severity != client::Severity::note &&
+      // The hardware is not replaced: a node that has lost all its data drives keeps its data in its directory.
+      if (finding.severity != client::Severity::note && finding.code != "DISK_NOT_EMPTIED" &&
           std::ranges::none_of(excused_codes, [&](std::string_view code) { return finding.code.starts_with(code); }))
         return "the advice does not end " + finding.code + ": " + finding.text;
     return {};
@@ -214,6 +227,8 @@ class Run {
   }
 
   Report report() {
+    trace_losses();
+    if (stage_.failed()) remnants_.assess(stage_.main().state(), {}, {});  // for the trace
     if (const auto& violation = stage_.violation) stage_.main().world.fail(violation->kind, violation->what);
     Report sum;
     for (Datacenter& site : stage_.sites | std::views::reverse) {
