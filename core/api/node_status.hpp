@@ -19,6 +19,7 @@ namespace sd {
 struct RecoveryStatus {
   bool enabled = true;
   bool sweeping = false;  // some disk that it owns is not known to be redundant
+  bool waits = false;     // for other nodes or their drives. Only for this node's own check
   // See SweepProgress. From ranges_level on, `at` and `end` are the leader's, and count for the whole cluster.
   std::uint64_t found = 0, open = 0, at = 0, end = 0;
   std::uint64_t pulls = 0;  // objects being copied to this node

@@ -740,8 +740,9 @@ std::size_t Gateway::checks_under_way() const {
 SweepProgress Gateway::sweep() const {
   SweepProgress sum;
   for (const auto& [vid, volume] : volumes_) {
-    if (state_.level >= ranges_level && !volume->scans()) continue;
     const auto one = volume->sweep();
+    sum.waiting += one.waiting;
+    if (state_.level >= ranges_level && !volume->scans()) continue;
     sum.found += one.found;
     sum.open += one.open;
     sum.at += one.at;

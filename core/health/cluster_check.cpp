@@ -54,7 +54,10 @@ class Check {
   void service();
   void members();
   void redundancy();
-  void waits() { add_wait_findings(state_, tally_, report_.findings); }
+  void waits() {
+    add_wait_findings(state_, tally_, report_.findings);
+    if (status_.recovery.waits) add_waiting_recovery(state_, self_, report_.findings);
+  }
   void losses() { add_loss_findings(state_, report_.findings); }
   void recovery();
   void each_disk();
@@ -141,7 +144,10 @@ void Check::down(const cluster::Member& member) {
   if (state_.is_replaced(member))
     return add(Severity::warning, "NODE_SUPERSEDED",
                "node " + id_text(member.id) + " has been replaced by another node at " + address +
-                   "; it leaves the node list when recovery has finished",
+                   (member.placed && !member.draining
+                        ? "; its copies are rebuilt after the grace time. To begin now, run " +
+                              advise(remedy::drain_node, member.id)
+                        : "; it leaves the node list when recovery has finished"),
                address);
   // From disasters_level on, such a node rejoins when it is started.
   if (state_.replaced_group != 0 && state_.replaced_log.index == 0 && !member.placed && !member.draining)

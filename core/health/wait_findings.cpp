@@ -93,6 +93,22 @@ void add_wait_findings(const cluster::State& state, const VdiTally& tally, std::
   }
 }
 
+void add_waiting_recovery(const cluster::State& state, const std::string& address, std::vector<Finding>& findings) {
+  Finding finding{Severity::error, "DATA_UNAVAILABLE", {}, address};
+  if (std::ranges::count(findings, finding.code, &Finding::code) > 0) return;
+  std::set<NodeId> awaited;
+  for (const cluster::EpochRecord& period : state.epochs)
+    for (const cluster::RingMember& member : period.members)
+      if (const auto presence = presence_of(state, period, member);
+          presence == cluster::Presence::down || presence == cluster::Presence::blind)
+        awaited.insert(member.id);
+  if (awaited.empty()) return;
+  finding.text = "recovery and requests at node " + address + " wait for objects that are out of reach" +
+                 wait_texts::awaited_text(state, awaited, finding);
+  finding.text.resize(std::min(finding.text.size(), wire::max_string));
+  findings.push_back(std::move(finding));
+}
+
 std::string all_vdis_wait(const cluster::State& state) {
   const auto& vdis = state.live_disks();
   if (vdis.empty()) return {};

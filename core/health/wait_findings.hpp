@@ -11,6 +11,9 @@ namespace sd::client {
 
 // DATA_UNAVAILABLE, BELOW_MIN_COPIES and NO_SPARE, for each pool.
 void add_wait_findings(const cluster::State& state, const VdiTally& tally, std::vector<Finding>& findings);
+// DATA_UNAVAILABLE at a node whose recovery waits. The cluster state does not show that if a full node was left out of
+// an object's replicas.
+void add_waiting_recovery(const cluster::State& state, const std::string& address, std::vector<Finding>& findings);
 // A sentence that names the VDIs that wait while there is no majority; empty if there are no VDIs.
 std::string all_vdis_wait(const cluster::State& state);
 

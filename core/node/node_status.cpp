@@ -14,6 +14,7 @@ RecoveryStatus Node::Impl::recovery_at(Time now, const ShardCounts& counts) cons
   r.enabled = !state.recovery_off;
   const SweepProgress& sweep = counts.sweep;
   r.sweeping = state.epochs.size() > 1 && sweep.at < sweep.end;
+  r.waits = state.epochs.size() > 1 && sweep.waiting > 0;
   r.found = sweep.found;
   r.open = sweep.open;
   r.at = sweep.at;

@@ -252,6 +252,7 @@ struct Context {
   Unflushed unflushed;
   std::vector<NodeId> dirty;              // members that hold acknowledged writes which no flush covers yet, ordered
   std::vector<NodeId> full;               // members short of space, ordered
+  std::uint64_t waited_in = 0;            // the last generation in which peering has waited for other nodes
   std::vector<NodeId> told_without_room;  // in this generation, ordered
   boost::container::flat_map<NodeId, std::uint64_t> watermarks;  // by gateway; see IoRequest
   mutable Slice zero_block;

@@ -339,6 +339,7 @@ static bool is_awaited(const Context& context, const Object& object) {
 // Requests are returned after a while. They fail for good if nothing is expected back.
 Next Peering::wait_for_members(const char* why) {
   if (!std::exchange(object_.doubts.waits, true)) context_.notice("object " + to_string(object_.oid) + why);
+  context_.waited_in = context_.generation;
   const bool patience_over = context_.has_waited();
   SD_SOMETIMES(patience_over && !object_.waiting.empty(), peering_fails_waiting);
   if (!patience_over) return {Next::Kind::again};

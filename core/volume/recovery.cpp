@@ -330,8 +330,10 @@ void DiskRecovery::on_reply() {
 SweepProgress DiskRecovery::progress() const {
   const auto* vdi = context_.state.find(context_.vid);
   const std::uint64_t objects = vdi ? vdi->objects() : 0;
-  if (sweep_.generation() != context_.generation) return {0, 0, 0, objects};
-  return sweep_.progress(objects);
+  SweepProgress progress =
+      sweep_.generation() == context_.generation ? sweep_.progress(objects) : SweepProgress{.end = objects};
+  progress.waiting = context_.generation != 0 && context_.waited_in == context_.generation ? 1 : 0;
+  return progress;
 }
 
 }  // namespace sd::volume_detail

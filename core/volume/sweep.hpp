@@ -20,6 +20,7 @@ namespace sd {
 struct SweepProgress {
   std::uint64_t found = 0, open = 0;
   std::uint64_t at = 0, end = 0;
+  std::uint64_t waiting = 0;  // VDIs with an object that has waited for other nodes in this generation
 };
 
 class Sweep {

@@ -43,7 +43,6 @@ void Guest::next() {
     resume(mean_gap_);
   };
   is_busy_ = true;
-  after_reply = {};
   stage_.main().send(machine, client::VdiRead{change.image->name, offset_of(change.first), cell_bytes},
                      [=, this, &machine](const Reply& reply) {
                        reply&& machine.running() ? send(machine, change, done) : done(false);
@@ -66,17 +65,17 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
   stage_.trace("guest", "changes cells " + std::to_string(change.first) + " to " + std::to_string(change.end - 1) +
                             " of " + name + ", kind " + std::to_string(static_cast<int>(change.kind)) +
                             ", last stamp " + std::to_string(cells.back().history.back()));
-  const auto on_reply = [=, this](const Reply& reply) {
+  const auto on_reply = [=, this, failures_before = failures](const Reply& reply) {
     const bool ok = error_of(reply).empty();
     if (!ok) stage_.trace("guest", error_of(reply));
     writes_ += ok ? 1 : 0;
     for (Cell& cell : cells) {
       if (!reply) cell.late.push_back(cell.history.back());
       if (ok && (change.kind == Kind::flushed || change.kind == Kind::zeros)) cell.on_flushed(entry);
-      // The same holds for a write that may never have been acknowledged.
-      if (!ok && has_met_disaster) cell.may_be_lost = true;
+      // The same holds for a write that may never have been acknowledged. One that was in flight during a failure
+      // may have been destroyed before its reply arrived.
+      if ((!ok && has_met_disaster) || failures != failures_before) cell.may_be_lost = true;
     }
-    if (after_reply && is_busy_) std::exchange(after_reply, {})();
     done(ok);
   };
   if (change.kind != Kind::trim)

@@ -21,8 +21,7 @@ class Guest {
   [[nodiscard]] std::uint64_t writes() const { return writes_; }
 
   bool has_met_disaster = false;
-  // Set by a failure, which may destroy the write in flight before its reply arrives.
-  std::function<void()> after_reply;
+  std::uint32_t failures = 0;
 
  private:
   enum class Kind : std::uint8_t { flushed, unflushed, zeros, trim };

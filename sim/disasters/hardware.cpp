@@ -23,7 +23,7 @@ void Hardware::assess() {
         away.insert(drive);
     }
   remnants_.assess(state_, destroyed, away);
-  guest_.after_reply = [this] { assess(); };
+  ++guest_.failures;
 }
 
 bool Hardware::may_stop(const NodeMachine& machine) const {

@@ -86,11 +86,12 @@ bool Operator::apply(const client::Remedy& remedy) {
     return state.missing().empty() && stage_.one_in(6) && order(remedy.command(), loss);
   }
   NodeMachine* machine = machine_of(remedy.node);
+  if (remedy.action == action::drain_node)
+    return (!machine || hardware_.is_dead(machine->id())) && stage_.one_in(8) &&
+           order(remedy.command(), client::NodeDrain{remedy.node, true});
   if (!machine) return false;
   const MachineId node = machine->id();
   if (remedy.action == action::start_node) return hardware_.can_start(node) && (hardware_.start(node), true);
-  if (remedy.action == action::drain_node)
-    return hardware_.is_dead(node) && stage_.one_in(8) && order(remedy.command(), client::NodeDrain{remedy.node, true});
   if (!machine->running()) return false;
   if (remedy.action == action::take_back_drives) {
     for (std::uint8_t number = 1; number < machine->drives(); ++number)

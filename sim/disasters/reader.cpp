@@ -15,7 +15,10 @@ bool read_cells(Stage& stage, Datacenter& site, const Image& image, std::size_t 
                 Readings& readings) {
   const std::uint64_t offset = offset_of(first);
   const auto length = static_cast<std::uint32_t>(offset_of(end - 1) + cell_bytes - offset);
-  const Reply reply = stage.call(site, client::VdiRead{image.name, offset, length});
+  const Time began = stage.now;
+  Reply reply = stage.call(site, client::VdiRead{image.name, offset, length});
+  // A request that waits for absent nodes ends with the same error as one for lost data.
+  if (is_io_error(reply) && stage.now - began > seconds(15)) reply.reset();
   const client::Data* data = protection::data_of(reply);
   for (std::size_t cell = first; cell < end; ++cell) {
     readings[cell] = {is_io_error(reply) ? Reading::Kind::unreadable : Reading::Kind::no_reply};
