@@ -4,7 +4,7 @@
 #
 #   scripts/soak.sh TIME [--only KINDS] [--out DIR]
 #     TIME          such as 90s, 20m or 8h. Rounds that are running then are finished, which can take two minutes
-#     --only KINDS  some of cluster, protection, s3, nfs, properties, fuzz, chaos and restarts, separated by commas
+#     --only KINDS  some of cluster, protection, disasters, s3, nfs, properties, fuzz, chaos and restarts, with commas
 #     --out DIR     where each failure gets a directory with its log, its input and replay.sh (default: soak-failures)
 #
 # Exit code: 0 nothing failed, 1 something did, 64 bad arguments.

@@ -114,7 +114,8 @@ def batches(files: list[Path]) -> dict[str, list[Path]]:
         elif path.stem.endswith("_test"):
             groups[f"{path.parts[0]} tests"].append(path)
         else:
-            if path.parts[0] in ("apps", "core", "sim") and not folder.startswith(("core/services", "sim/protection")):
+            has_own_unit = folder.startswith(("core/services", "sim/disasters", "sim/protection"))
+            if path.parts[0] in ("apps", "core", "sim") and not has_own_unit:
                 folder = "sim" if path.parts[0] == "sim" else "/".join(path.parts[:2])  # subfolders of one library
             groups[hosts.get(folder, folder)].append(path)
     return dict(sorted(groups.items(), key=lambda group: -len(group[1])))

@@ -74,6 +74,7 @@ def real_nodes(name: str, options: str) -> Callable[[int, Path], Round]:
 KINDS: dict[str, Kind] = {
     "cluster": (10, cluster),
     "protection": (2, simulator(f"{SIM} --protection")),
+    "disasters": (2, simulator(f"{SIM} --disasters")),
     "s3": (1, simulator(f"{SERVICESIM} s3")),
     "nfs": (1, simulator(f"{SERVICESIM} nfs")),
     "fuzz": (4, fuzz),

@@ -1,0 +1,93 @@
+"""Every data directory is gone, and the operator types "Rebuild the cluster from its drives" of docs/disasters.md."""
+import http.client
+import os
+import re
+import shlex
+import shutil
+
+import nbd
+import pytest
+
+from local_cluster import LIGHT, ROOT, TIMEOUT_S, wait_until
+from ports import HOST
+
+SIZE, OBJECT = 32 << 20, 4 << 20
+
+
+def commands_of_the_page():
+    section = (ROOT / "docs/disasters.md").read_text().split("## Rebuild the cluster from its drives")[1]
+    blocks = re.findall(r"```sh\n(.*?)```", section.split("\n## ")[0], re.DOTALL)
+    return [shlex.split(line) for block in blocks for line in block.splitlines()]
+
+
+def write(node, name, data):
+    client = nbd.NBD()
+    client.connect_uri(node.nbd_uri(name))
+    for offset in range(0, SIZE, OBJECT):
+        client.pwrite(data, offset)
+    client.flush()
+    client.shutdown()
+
+
+def contents(node, name):
+    client = nbd.NBD()
+    client.connect_uri(node.nbd_uri(name))
+    return {bytes(client.pread(8192, offset)) for offset in range(0, SIZE, OBJECT)}
+
+
+def s3(port, method, path, body=b""):
+    connection = http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)
+    try:
+        connection.request(method, path, body)
+        reply = connection.getresponse()
+    except ConnectionError:
+        return None
+    return reply.read() if reply.status == 200 else None
+
+
+@pytest.mark.parametrize(("count", "store"), [(1, ("--store", "plain")),
+                                              (3, ("--store", "extent", "--store-size", "256M"))])
+def test_vdis_snapshots_and_a_bucket_come_back(cluster, count, store):
+    start, *recover = commands_of_the_page()
+    assert start[0] == "sheep" and recover and all(command[0] == "dog" for command in recover)
+
+    def options_at(index):
+        return [word.replace("/mnt/", f"{cluster.directory}/{index}-").removesuffix("/sheep") for word in start[1:-1]]
+
+    port = cluster.ports[20]
+    each = [[word for word in options_at(index) if word != "--rebuild-directory"] for index in range(count)]
+    each[0] += ["--http-anonymous", "--http-port", port]
+    nodes = cluster.start(count, *LIGHT, *store, each=each)
+    first, last = nodes[0], nodes[-1]
+    old, new, photo = os.urandom(8192), os.urandom(4096), os.urandom(100_000)
+    first.dog("vdi", "create", "vm", SIZE)
+    write(first, "vm", old)
+    first.dog("vdi", "snapshot", "vm", "-s", "monday")
+    write(first, "vm", new)
+    wait_until("the bucket", lambda: s3(port, "PUT", "/box") is not None)
+    assert s3(port, "PUT", "/box/photo", photo) is not None
+    cluster.kill()
+    for node in nodes:
+        shutil.rmtree(node.directory)
+
+    for index, node in enumerate(nodes):
+        node.options += [word for word in options_at(index) if word not in node.options]
+        node.start()
+    wait_until("the nodes", lambda: all(node.run_dog("node", "list").returncode == 0 for node in nodes))
+    for command in recover:
+        result = first.run_dog(*command[1:], *(["--yes"] if "force" in command else []))
+        assert result.returncode == 0, result.stdout + result.stderr
+
+    def check():
+        assert contents(last, "vm@monday") == {old}
+        assert contents(last, "vm") == {new + old[4096:]}
+        wait_until("the S3 object", lambda: s3(port, "GET", "/box/photo") == photo)
+        assert last.dog("vdi", "loss") == []
+
+    check()
+    cluster.kill()
+    for node in nodes:
+        node.options.remove("--rebuild-directory")
+        node.start()
+    cluster.wait_healthy()
+    check()
