@@ -11,7 +11,8 @@ struct DriveSetup {
   bool wipe = false;       // destroy the drive's contents first
   bool salvage = false;    // only take from it what is recorded as lost
   friend bool operator==(const DriveSetup&, const DriveSetup&) = default;
-  static void fields(auto& s, auto&& f) { f(s.store, s.size, s.wipe, s.salvage); }
+  static void fields(auto& s, auto&& f) { f(s.store, s.size, s.wipe); }
+  static void tagged_fields(auto& s, auto& f) { f.at(4)(s.salvage); }
 };
 
 }  // namespace sd::client

@@ -404,7 +404,7 @@ void recall_needed_members(State& state, std::uint64_t index) {
     begin_epoch(state, index);
 }
 
-// An epoch stands for the time in which the lost nodes may have served alone. Peering then doubts what they could write.
+// An epoch stands for the time in which the lost nodes may have served alone, so peering doubts what they could write.
 static void assume_lost_epoch(State& state, std::uint64_t index, const Founding& founding) {
   EpochRecord record = next_epoch(state, index - 1);
   for (RingMember& member : record.members)

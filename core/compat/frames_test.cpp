@@ -151,8 +151,9 @@ TEST(ClientProtocol, EveryRequestComesBackAsItWas) {
     EXPECT_EQ(decoded->request.index(), request.index());
     EXPECT_EQ(encode_request(decoded->header, decoded->request), body);
   });
-  EXPECT_EQ(count, SdRequest::count - 6);
+  EXPECT_EQ(count, SdRequest::count - 10);
   EXPECT_FALSE(has_positional_form(SetScrubPeriod{1}));
+  EXPECT_FALSE(has_positional_form(NodeDiskChange{"/d", DiskChange::plug, {.salvage = true}})) << "it would be plugged";
 }
 
 TEST(ClientProtocol, NoRequestSurvivesBeingCutOrExtended) {

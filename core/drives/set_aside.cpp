@@ -37,12 +37,15 @@ bool SetAside::on_store(Time now, StoreDone&& done, StoreEffects& out) {
   if (status_ != Status::ok) return true;
   switch (step_) {
     case Step::looking: return on_looked(now, std::move(done), out);
+    case Step::describing: return compare(now, std::move(done), out);
     case Step::settling: return look(now, out);
     case Step::comparing: return on_compared(now, done, out);
     case Step::clearing:
       step_ = Step::copying;
       source_.recent = {};
-      source_.note = RemainsNote{order_.holder, order_.note.since, LossNote::decode(source_.note)}.encode();
+      source_.note =
+          RemainsNote{earlier_ == 0 ? order_.holder : no_node, order_.note.since, LossNote::decode(source_.note)}
+              .encode();
       copy_.emplace(ObjectCopy::Place{&from_, original()}, ObjectCopy::Place{&to_, remains()}, source_, ticket_, pool_,
                     ObjectCopy::OnDamage::carry_checksums);
       copy_->start(now, out);
@@ -55,17 +58,31 @@ bool SetAside::on_store(Time now, StoreDone&& done, StoreEffects& out) {
 
 bool SetAside::on_looked(Time now, StoreDone&& done, StoreEffects& out) {
   if (!is_wanted(order_.note, order_.holder, done)) return next_strip(now, out);
-  if (!done.pending.empty()) {
-    const Version to = order_.settle_to;
-    const bool can_be_at = to != Version{} && (to == done.info.version ||
-                                               std::ranges::count(done.pending, to, &PendingVersion::version) > 0);
-    step_ = Step::settling;
-    from_.settle(now, ticket_, original(), can_be_at ? to : done.pending.back().version, true, out);
-    return false;
-  }
-  source_ = std::move(done);
+  earlier_ = 0;
+  if (done.pending.empty()) return compare(now, std::move(done), out);
+  std::vector<Version> versions{done.info.version};
+  for (const PendingVersion& each : done.pending) versions.push_back(each.version);
+  if (const auto to = std::ranges::find(versions, order_.settle_to); to != versions.end() && *to != Version{})
+    versions.erase(to + 1, versions.end());
+  earlier_ = static_cast<std::uint8_t>(std::min<std::size_t>(versions.size() - 1, ObjectKey::max_earlier_versions));
+  next_version_ = versions[versions.size() - std::max<std::size_t>(earlier_, 1)];
+  drops_rest_ = earlier_ <= 1;
+  if (earlier_ == 0 || !done.info.exists) return settle(now, out);
+  step_ = Step::describing;  // a query has the note of the newest pending write
+  from_.chunks_since(now, ticket_, original(), {}, out);
+  return false;
+}
+
+bool SetAside::compare(Time now, StoreDone&& source, StoreEffects& out) {
+  source_ = std::move(source);
   step_ = Step::comparing;
   to_.query(now, ticket_, remains(), out);
+  return false;
+}
+
+bool SetAside::settle(Time now, StoreEffects& out) {
+  step_ = Step::settling;
+  from_.settle(now, ticket_, original(), next_version_, drops_rest_, out);
   return false;
 }
 
@@ -80,6 +97,7 @@ bool SetAside::on_compared(Time now, const StoreDone& kept, StoreEffects& out) {
 }
 
 bool SetAside::on_kept(Time now, StoreEffects& out) {
+  if (earlier_ > 0) return settle(now, out);
   if (!order_.removes) return next_strip(now, out);
   step_ = Step::removing;
   from_.remove(now, ticket_, original(), out, source_.info.version);

@@ -1,7 +1,9 @@
 // Keeps a node's outdated copy or strips of an object as *remains*, if the object's note wants them. Recovery may then
 // overwrite the original (docs/design/loss-record.md).
 //
-//   (looking -> [settling -> looking] -> comparing -> [clearing -> copying] -> [removing]), for each strip
+//   (looking -> [describing] -> comparing -> [clearing -> copying] -> [settling -> looking ... | removing]), per strip
+//
+// A strip that returns may lack this one's pending writes, so some versions before those are kept too.
 //
 // A node keeps the newest remains of each strip. They are durable before the original is removed. One call of a store
 // is in flight at a time, always with the same ticket, and nobody else may change the object meanwhile.
@@ -42,13 +44,17 @@ class SetAside {
   [[nodiscard]] Status status() const { return status_; }
 
  private:
-  enum class Step : std::uint8_t { looking, settling, comparing, clearing, copying, removing };
+  enum class Step : std::uint8_t { looking, describing, settling, comparing, clearing, copying, removing };
 
   [[nodiscard]] ObjectKey original() const { return {order_.oid, strips_.back()}; }
-  [[nodiscard]] ObjectKey remains() const { return {order_.oid.remains(), strips_.back()}; }
+  [[nodiscard]] ObjectKey remains() const {
+    return {order_.oid.remains(), static_cast<std::uint8_t>(strips_.back() + earlier_ * ObjectKey::strips_per_version)};
+  }
   bool look(Time now, StoreEffects& out);
   bool next_strip(Time now, StoreEffects& out);
   bool on_looked(Time now, StoreDone&& done, StoreEffects& out);
+  bool compare(Time now, StoreDone&& source, StoreEffects& out);
+  bool settle(Time now, StoreEffects& out);
   bool on_compared(Time now, const StoreDone& kept, StoreEffects& out);
   bool on_kept(Time now, StoreEffects& out);
 
@@ -59,6 +65,9 @@ class SetAside {
   BufferPool& pool_;
   std::vector<std::uint8_t> strips_;  // left to do; the last one is next
   Step step_ = Step::looking;
+  std::uint8_t earlier_ = 0;  // so many later versions of the strip will be kept
+  Version next_version_;      // the first of those
+  bool drops_rest_ = false;
   StoreDone source_;
   std::optional<ObjectCopy> copy_;
   Status status_ = Status::ok;

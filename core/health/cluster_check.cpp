@@ -142,13 +142,13 @@ bool Check::others_can_take_data_of(const cluster::Member& member) const {
 void Check::down(const cluster::Member& member) {
   const std::string address = to_string(member.address);
   if (state_.is_replaced(member))
-    return add(Severity::warning, "NODE_SUPERSEDED",
-               "node " + id_text(member.id) + " has been replaced by another node at " + address +
-                   (member.placed && !member.draining
-                        ? "; its copies are rebuilt after the grace time. To begin now, run " +
-                              advise(remedy::drain_node, member.id)
-                        : "; it leaves the node list when recovery has finished"),
-               address);
+    return add(
+        Severity::warning, "NODE_SUPERSEDED",
+        "node " + id_text(member.id) + " has been replaced by another node at " + address +
+            (member.placed && !member.draining ? "; its copies are rebuilt after the grace time. To begin now, run " +
+                                                     advise(remedy::drain_node, member.id)
+                                               : "; it leaves the node list when recovery has finished"),
+        address);
   // From disasters_level on, such a node rejoins when it is started.
   if (state_.replaced_group != 0 && state_.replaced_log.index == 0 && !member.placed && !member.draining)
     return add(Severity::error, "NODE_REPLACED",

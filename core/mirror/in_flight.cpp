@@ -9,7 +9,9 @@ Request InFlight::add(Time now, const Destination& to, std::uint64_t round, cons
   Connection& connection = connections_[to];
   if (connection.entries.empty()) connection.silent_since = now;
   connection.entries[++last_id_] = {{query.step, query.object, query.offset}, round, now};
-  return {to, client::frame(client::encode_request({.id = last_id_}, query.request, query.data))};
+  // The other cluster may run an older release. Only the local one gets a request that has no positional form.
+  const client::RequestHeader header{.id = last_id_, .tagged = query.step == Step::confirm};
+  return {to, client::frame(client::encode_request(header, query.request, query.data))};
 }
 
 std::optional<InFlight::Entry> InFlight::take(Time now, const Destination& from, std::uint32_t id) {

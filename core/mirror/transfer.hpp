@@ -1,8 +1,8 @@
 // One attempt to copy a cut into the staging VDIs, in batches of objects, as far as its ChangeScan goes.
 //
-// A batch is written, flushed, verified, confirmed and recorded, in that order. The digests must follow the flush: if the target
-// loses power after a write, the flush succeeds without that write. An object that fails its digest is sent again by a
-// more thorough method, within its batch.
+// A batch is written, flushed, verified, confirmed and recorded, in that order. The digests must follow the flush: if
+// the target loses power after a write, the flush succeeds without that write. An object that fails its digest is sent
+// again by a more thorough method, within its batch.
 #pragma once
 #include <deque>
 #include <map>

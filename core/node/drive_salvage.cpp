@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/loss_note.hpp"
+#include "core/cluster/domains.hpp"
 #include "core/control/identity.hpp"
 #include "core/node/drive_label.hpp"
 

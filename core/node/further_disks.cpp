@@ -175,7 +175,7 @@ void FurtherDisks::judge_missing() {
   if (missing) pending_records_ = std::move(records);
 }
 
-// The writes that a drive has missed left newer copies or markers on other drives. One that failed later may have those.
+// The writes that a drive has missed left newer copies or markers on other drives. One that failed later may have them.
 void FurtherDisks::judge_taken_back(std::vector<DiskOp>& disk) {
   bool hides_writes = false;
   for (const control::DiskRecord& record : pending_records_ ? *pending_records_ : identity_.disks()) {

@@ -1,7 +1,7 @@
 // Keeps the copy of the cluster log on one data drive current (core/control/log_copy.hpp).
 //
 // A copy is stored in local objects of the drive's store, and has a number. Each process begins a new one, and so does
-// one that has grown long. The older copies are removed when the new one is durable. One store call is in flight at most.
+// one that has grown long. The older copies are removed when the new one is durable. One call is in flight at most.
 #pragma once
 
 #include <cstdint>

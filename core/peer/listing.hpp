@@ -1,5 +1,5 @@
 // The reply to ObjectRequest::Op::list: which objects of a VDI a node stores, and at which versions. Objects are in
-// ascending order, so data objects come before index objects. A list that begins at Oid::remains() has the remains instead.
+// ascending order, so data objects come before index objects. A list from Oid::remains() on has the remains.
 #pragma once
 #include <cstdint>
 #include <optional>

@@ -327,7 +327,9 @@ struct ObjectRequest {
     shard_field(m.shard, f);
     // Ranges are within one object; whoever handles the request may rely on it.
     f.demand(m.offset <= limits::object_size && m.length <= limits::object_size - m.offset);
-    f.demand(m.strip <= max_strips && m.redundancy.data >= 1 && m.redundancy.data <= 15 && m.redundancy.parity <= 30);
+    f.demand(m.strip <= max_strips ||
+             (m.oid.is_remains() && (m.op == Op::query || m.op == Op::fetch_info || m.op == Op::fetch)));
+    f.demand(m.redundancy.data >= 1 && m.redundancy.data <= 15 && m.redundancy.parity <= 30);
     for (const StripAt& at : m.strips) f.demand(at.strip >= 1 && at.strip <= max_strips);
   }
 };

@@ -87,7 +87,7 @@ enum class Kind : std::uint8_t {
   // blocks [first, first + count) have their data in the object's file already: the payload, one block, lists their
   // checksums. See fresh_writes.hpp.
   place,
-  // the last record of an update that replaces the object's note: the payload, one block, has it. From disasters_level on
+  // the last record of an update that replaces the object's note: its one block has it. From disasters_level on
   note,
 };
 

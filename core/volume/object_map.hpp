@@ -8,8 +8,8 @@
 // From trim_level on, vid 0 with all pieces missing is a tombstone: the object was trimmed, and reads as zeros whatever
 // the ancestors have. In memory it has no owner, and `base` is the entry whose index holds the tombstone.
 //
-// From lost_entries_level on, a lost entry (core/base/index_entry.hpp) stands for an object whose blocks are all lost. No replica
-// stores it. In memory the VDI is its owner.
+// From lost_entries_level on, a lost entry (core/base/index_entry.hpp) stands for an object whose blocks are all lost.
+// No replica stores it. In memory the VDI is its owner.
 //
 // This class only keeps what is known and who waits for what; the volume reads and writes the blocks. Waiters are the
 // volume's numbers: operations that want to know whether an object exists, and requests for a map of many.

@@ -19,7 +19,7 @@ std::vector<ObjectMap::Object> block(BufferPool& pool, std::vector<std::uint32_t
   }
   Payload payload;
   payload.push_back(pool.copy_of(bytes));
-  return ObjectMap::entries_of(payload, 1);
+  return ObjectMap::entries_of(payload, 7);
 }
 
 using Ids = std::vector<std::uint64_t>;

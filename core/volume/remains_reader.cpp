@@ -46,7 +46,7 @@ void RemainsReader::repeat() {
     } else {
       const Remains& remains = *current_of(node);
       request.op = step_ == Step::listing ? RequestOp::fetch_info : RequestOp::fetch;
-      request.strip = remains.strip;
+      request.strip = remains.stored_as;
       request.version = remains.version;
       request.offset = chunk_ * limits::chunk_size;
       request.length = limits::chunk_size;
@@ -72,7 +72,8 @@ bool RemainsReader::take(NodeId from, const peer::ObjectReply& reply) {
   if (step_ == Step::setting_aside) return true;
   if (step_ == Step::querying) {
     const Redundancy redundancy = context_.redundancy(oid_);
-    const bool fits = redundancy.coded() ? reply.strip >= 1 && reply.strip <= redundancy.size() : reply.strip == 0;
+    const auto strip = static_cast<std::uint8_t>(reply.strip % ObjectKey::strips_per_version);
+    const bool fits = redundancy.coded() ? strip >= 1 && strip <= redundancy.size() : reply.strip == 0;
     const bool is_further = fits && reply.exists && reply.strip > last_strips_[from];
     if (redundancy.coded() && !is_further) {
       last_strips_.erase(from);
@@ -83,7 +84,7 @@ bool RemainsReader::take(NodeId from, const peer::ObjectReply& reply) {
     else
       last_strips_.erase(from);
     if (reply.exists && !reply.incomplete && fits && reply.version >= note_.base)
-      remains_.push_back({from, reply.strip, reply.version, reply.base, RemainsNote::decode(reply.note), {}});
+      remains_.push_back({from, strip, reply.version, reply.base, RemainsNote::decode(reply.note), {}, reply.strip});
     return true;
   }
   Remains& remains = *current_of(from);

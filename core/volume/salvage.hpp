@@ -28,6 +28,7 @@ struct Remains {
   Version base;  // see ObjectInfo
   RemainsNote note;
   std::map<std::uint32_t, Chunk> chunks;  // those that were ever written
+  std::uint8_t stored_as = 0;             // see ObjectKey::strips_per_version
 };
 
 struct SalvagedBlock {

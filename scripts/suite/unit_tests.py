@@ -24,7 +24,7 @@ def gtest_without(names: list[str]) -> str:
 SLOW = """
     AddedNode. AimedFaults. ColdStart. DailySnapshots. DataPlaneChaos. Datagrams. Evil.OneLiar FairShares.
     Flush.DoesNotSucceed LostBlock.Stays LostIndex.IsRebuiltOver PlantedBugs. Pools.ANodeIsSlow Ranges.Garbage Scale.
-    TrimmedObject.LeavesNoEntry Words.SwitchEvery
+    TrimmedObject.LeavesNoEntry Words.SwitchEvery LossCost.
     AnyStoreCrash. ExtentAgeing. ExtentCounts. ExtentGrowth. StoreCrash. Conversion.KeepsWhat RaftChaos.
     RaftBugDeathTest.
     ArchiveChains. ArchiveHistory. BackupChain. BucketArchive.ALostReply DamagedBucket. PatchChains. Patches.Mix
@@ -32,6 +32,7 @@ SLOW = """
 # Of those, these take ten seconds or more. None of them plants a bug.
 SLOWEST = """
     ColdStart.OfAnyMajority FairShares.BesideSmallWrites Scale.AnIdleVdi Scale.FiftyNodes Scale.TwoHundred
+    LossCost.OfAHundred
     ExtentCounts.SmallWritesOver100GB ExtentGrowth.ACrashAtAnyStep RaftChaos.five CatalogPower.MayFailAtEverySyncOfThree
     """.split()
 # Sanitizers make these take many seconds.

@@ -44,7 +44,10 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
   scratch_.clear();
   state.encode(scratch_);
   const std::uint64_t digest = std::hash<std::string>{}(scratch_);
-  const auto [at, first] = states_.try_emplace(state.applied, AtIndex{digest, machine.id()});
+  // A forced recovery that a crash has undone is repeated at the same index, as another log.
+  const std::uint64_t log =
+      state.replaced_log.index == 0 ? 0 : machine.node()->status(machine.local_time()).group << 32;
+  const auto [at, first] = states_.try_emplace(state.applied ^ log, AtIndex{digest, machine.id()});
   if (!first && at->second.digest != digest)
     world_.fail(Violation::Class::safety, machine.name() + " and node" + std::to_string(at->second.node) +
                                               " hold different cluster states at log index " +

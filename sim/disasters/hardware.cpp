@@ -33,9 +33,19 @@ bool Hardware::may_stop(const NodeMachine& machine) const {
         serving, [&](const NodeMachine* each) { return each != &machine && each->standing().id == voter; });
   };
   const std::vector<NodeId> voters = status_of(machine).voters;
-  const auto will_run =
-      std::ranges::count_if(stage_.main().world.nodes, [&](const auto& each) { return !nodes_.contains(each->id()); });
+  const auto will_run = std::ranges::count_if(stage_.main().world.nodes, [&](const auto& each) {
+    return !nodes_.contains(each->id()) || can_start(each->id());
+  });
   return stage_.plan.majority ? will_run > 1 : 2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
+}
+
+void Hardware::fail_drive(NodeMachine& victim) {
+  const std::vector<std::uint8_t> used = victim.disks_in_use();
+  const std::uint8_t number = used[1 + stage_.below(used.size() - 1)];
+  stage_.trace("faults", "drive " + std::to_string(number) + " of " + victim.name() + " fails");
+  drives_[{victim.id(), number}] = draw_return();
+  victim.disconnect_drive(number);
+  assess();
 }
 
 // Not `for_long`: the node misses some writes, and returns by itself.
@@ -45,20 +55,15 @@ void Hardware::fail_one(bool for_long) {
   if (stage_.main().state().applied > state_.applied) state_ = stage_.main().state();
   const std::vector<std::uint8_t> used = victim.disks_in_use();
   if (for_long && used.size() > 1 && (stage_.one_in(2) || !may_stop(victim))) {
-    const std::uint8_t number = used[1 + stage_.below(used.size() - 1)];
-    stage_.trace("faults", "drive " + std::to_string(number) + " of " + victim.name() + " fails");
-    drives_[{victim.id(), number}] = draw_return();
-    victim.disconnect_drive(number);
+    fail_drive(victim);
   } else if (may_stop(victim)) {
     const Time back = nodes_[victim.id()] = for_long ? draw_return() : stage_.now;
     stage_.trace("faults", victim.name() + (back == never ? " is dead" : " fails"));
     for (const std::uint8_t number : used)
       if (back == never && stage_.plan.returns && stage_.one_in(2)) drives_[{victim.id(), number}] = draw_return();
     victim.die(stage_.one_in(2));
-  } else {
-    return;
+    assess();
   }
-  assess();
 }
 
 void Hardware::lose_directories() {
@@ -89,6 +94,11 @@ void Hardware::strike(const std::function<void()>& meanwhile) {
     NodeMachine& full = *stage_.any_of(stage_.main().world.nodes);
     full.disk.config.capacity = full.disk.used() + (1100U + stage_.below(800)) * 1024;
     if (full.running()) full.tell_space();
+    // Its other drives cannot take the objects, so writes go on without this node.
+    if (!stage_.plan.directories && full.running() && full.disks_in_use().size() > 1 && stage_.one_in(2)) {
+      fail_drive(full);
+      stage_.pass(seconds(4));
+    }
   }
   if (stage_.plan.directories) return lose_directories();
   const std::uint32_t absences = stage_.one_in(2) ? stage_.plan.cluster.copies - 1 : 0;

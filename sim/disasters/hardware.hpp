@@ -39,6 +39,7 @@ class Hardware {
   NodeMachine& machine(MachineId node) { return *stage_.main().world.nodes[node]; }
   Time draw_return();
   [[nodiscard]] bool may_stop(const NodeMachine& machine) const;
+  void fail_drive(NodeMachine& victim);
   void fail_one(bool for_long);
   void lose_directories();
   void assess();

@@ -101,8 +101,8 @@ bool Operator::apply(const client::Remedy& remedy) {
   }
   const Drive drive{node, remedy.subject.starts_with('/') ? static_cast<std::uint8_t>(remedy.subject.back() - '0') : 0};
   if (remedy.action == action::salvage_drive) return hardware_.can_use(drive) && salvage(*machine, drive);
-  const bool may_help = hardware_.is_to_salvage(drive) &&
-                        (!hardware_.can_use(drive) || !state.losses.empty() || state.epochs.size() > 1);
+  const bool may_help =
+      hardware_.is_to_salvage(drive) && (!hardware_.can_use(drive) || !state.losses.empty() || state.epochs.size() > 1);
   return remedy.action == action::dismiss_drive && !may_help &&
          order(remedy.command(), client::DismissDrive{remedy.subject}, machine);
 }

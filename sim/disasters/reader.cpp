@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/health/cluster_check.hpp"
+
 namespace sd::sim::disasters {
 namespace reading {
 
@@ -15,10 +17,7 @@ bool read_cells(Stage& stage, Datacenter& site, const Image& image, std::size_t 
                 Readings& readings) {
   const std::uint64_t offset = offset_of(first);
   const auto length = static_cast<std::uint32_t>(offset_of(end - 1) + cell_bytes - offset);
-  const Time began = stage.now;
-  Reply reply = stage.call(site, client::VdiRead{image.name, offset, length});
-  // A request that waits for absent nodes ends with the same error as one for lost data.
-  if (is_io_error(reply) && stage.now - began > seconds(15)) reply.reset();
+  const Reply reply = stage.call(site, client::VdiRead{image.name, offset, length});
   const client::Data* data = protection::data_of(reply);
   for (std::size_t cell = first; cell < end; ++cell) {
     readings[cell] = {is_io_error(reply) ? Reading::Kind::unreadable : Reading::Kind::no_reply};
@@ -42,6 +41,14 @@ std::optional<std::vector<client::LostRange>> recorded_loss(Stage& stage, const 
     next = page->next;
   } while (next != 0);
   return ranges;
+}
+
+// A read that waits for absent nodes ends with the same error as one of lost data.
+bool reports_unavailable_data(Stage& stage) {
+  return std::ranges::any_of(stage.main().serving(), [](const NodeMachine* machine) {
+    const client::CheckReport report = client::check_cluster(machine->node()->state(), status_of(*machine));
+    return std::ranges::count(report.findings, "DATA_UNAVAILABLE", &client::Finding::code) > 0;
+  });
 }
 
 bool is_listed(const std::vector<client::LostRange>& ranges, std::size_t cell, const Reading& reading) {
@@ -80,6 +87,7 @@ Readings read_and_check(Stage& stage, const Image& image) {
       if (!ranges || tries > 0) ranges = reading::recorded_loss(stage, image);
       if (!ranges) return readings;
       if (reading::is_listed(*ranges, cell, readings[cell])) break;
+      if (readings[cell].kind != Reading::Kind::data && reading::reports_unavailable_data(stage)) return readings;
       if (tries == 2) return stage.fail("a loss is silent: " + describe(image, cell, readings[cell])), readings;
       reading::read_cells(stage, stage.main(), image, cell, cell + 1, readings);
     }

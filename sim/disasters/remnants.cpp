@@ -117,7 +117,9 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
       Cell& cell = image.cells[number];
       const auto index = static_cast<std::uint32_t>(number / cells_per_object);
       const auto has_stamp = [&](const Copy& copy) {
-        return !destroyed.contains(copy.drive) && copy.stamps.contains(cell.history[cell.flushed]);
+        // A parity equals a block whose neighbours are zeros, but nobody can know that without them.
+        const bool is_parity = copy.strip > vdi->redundancy(Oid::data(vdi->vid, index)).data;
+        return !is_parity && !destroyed.contains(copy.drive) && copy.stamps.contains(cell.history[cell.flushed]);
       };
       const auto own = copies.find(Oid::data(vdi->vid, index));
       if (cell.flushed_in == vdi->vid && vdi->successor == 0 && own != copies.end() &&

@@ -170,16 +170,20 @@ TEST(DeclaredLoss, DoesNotExtendToADriveThatFailsLater) {
 
 std::string move_lost_objects(std::uint32_t data_strips) {
   const std::uint32_t copies = data_strips, nodes = 3 + data_strips * data_strips;
-  Scenario s({.nodes = nodes, .copies = copies, .data_strips = data_strips, .objects = objects});
+  // From the next level on, a note stands for the lost blocks.
+  Scenario s({.nodes = nodes,
+              .copies = copies,
+              .data_strips = data_strips,
+              .objects = objects,
+              .release = disasters_level - 1});
   fill(s);
-  client::DeclareLoss loss;
-  for (std::uint32_t node = 1; node < nodes && loss.nodes.size() < copies; ++node) {
+  for (std::uint32_t node = 1, killed = 0; node < nodes && killed < copies; ++node) {
     if (s.holds_index(node)) continue;
-    loss.nodes.push_back(s.status(node).id);
+    ++killed;
     s.kill({node});
   }
   EXPECT_TRUE(s.until([&] { return s.state(0).missing().size() == copies; }));
-  EXPECT_EQ(s.order(loss, 0), "");
+  EXPECT_EQ(s.order(client::RecoverForce{}, 0), "");
   EXPECT_TRUE(s.until([&] { return is_clean(s); }));
   const Epoch before = s.state(0).epoch();
   s.machine(0).order(cluster::SetWeights{{{s.status(0).id, 4096}}});

@@ -2,6 +2,7 @@
 
 #include "core/admin/exposure_walk.hpp"
 #include "core/admin/loss_walk.hpp"
+#include "core/cluster/lineage.hpp"
 
 namespace sd::client {
 

@@ -15,7 +15,8 @@ ShardCounts& ShardCounts::operator+=(const ShardCounts& other) {
   add(latencies, other.latencies, &R::read, &R::write, &R::flush, &R::trim, &R::errors);
   using B = BlockCacheStats;
   add(cache, other.cache, &B::capacity, &B::used, &B::hit, &B::missed);
-  add(sweep, other.sweep, &SweepProgress::found, &SweepProgress::open, &SweepProgress::at, &SweepProgress::end, &SweepProgress::waiting);
+  add(sweep, other.sweep, &SweepProgress::found, &SweepProgress::open, &SweepProgress::at, &SweepProgress::end,
+      &SweepProgress::waiting);
   frees_space = frees_space || other.frees_space;
   all_remote_slow = std::max(all_remote_slow, other.all_remote_slow);
   // The worst verdict on a replica counts.

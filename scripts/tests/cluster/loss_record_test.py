@@ -61,8 +61,7 @@ def declare(node, *lost):
 
 
 def lose_only_copies(cluster):
-    first, _, lost = cluster.start(3, *LIGHT)
-    first.dog("cluster", "alter-copy", "-c", 1)
+    first, *_, lost = cluster.start(4, *LIGHT)
     first.dog("vdi", "create", "vm", OBJECTS * OBJECT, "-c", 1)
     fill(first, "vm", b"a")
     lost.kill()
@@ -77,9 +76,9 @@ def lose_only_copies(cluster):
 def test_a_loss_fails_the_check_until_it_is_acknowledged(cluster):
     first, lost, failing = lose_only_copies(cluster)
     first.dog("node", "drain", address(lost))
-    wait_until("the node's removal", lambda: len(first.dog("node", "list")) == 2)
+    wait_until("the node's removal", lambda: len(first.dog("node", "list")) == 3)
     cluster.kill()
-    for node in cluster.nodes[:2]:
+    for node in cluster.nodes[:3]:
         node.start()
     wait_until("the restart", lambda: "DATA_LOST" in codes(first) and "RECOVERING" not in codes(first))
     assert first.run_dog("cluster", "check").returncode != 0
@@ -102,7 +101,7 @@ def test_a_node_that_returns_fills_what_was_not_overwritten(cluster):
 def test_the_directory_of_a_dead_node_is_salvaged_at_another(cluster):
     first, lost, failing = lose_only_copies(cluster)
     first.dog("node", "drain", address(lost))
-    wait_until("the node's removal", lambda: len(first.dog("node", "list")) == 2)
+    wait_until("the node's removal", lambda: len(first.dog("node", "list")) == 3)
     assert first.run_dog("node", "md", "salvage", cluster.directory / "nothing", address(first)).returncode != 0
     first.dog("node", "md", "salvage", lost.directory, address(first))
     assert first_blocks(first, "vm") == [b"a"] * OBJECTS
