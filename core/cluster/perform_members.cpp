@@ -404,16 +404,20 @@ void recall_needed_members(State& state, std::uint64_t index) {
     begin_epoch(state, index);
 }
 
-// An epoch stands for the time in which the lost nodes may have served alone, so peering doubts what they could write.
-static void assume_lost_epoch(State& state, std::uint64_t index, const Founding& founding) {
-  EpochRecord record = next_epoch(state, index - 1);
-  for (RingMember& member : record.members)
-    member.up = member.given_up =
-        member.id != founding.founder && std::ranges::count(founding.survivors, member.id) == 0;
-  if (std::ranges::none_of(record.members, &RingMember::up) || !has_room_for_epoch(state, EpochReason::loss)) return;
-  append_epoch(state, std::move(record), true);
-  state.declared_at = index;
-  for (auto& [name, mirror] : state.mirrors.by_name) mirror.damage.anywhere = true;
+// Two epochs stand for the time in which the lost nodes may have served alone, so peering doubts what they could write.
+// In the second one they have also taken over the survivors' share.
+static void assume_lost_epochs(State& state, std::uint64_t index, const Founding& founding) {
+  for (const bool has_taken_over : {false, true}) {
+    EpochRecord record = next_epoch(state, has_taken_over ? index - 1 : index - 2);
+    for (RingMember& member : record.members)
+      member.up = member.given_up =
+          member.id != founding.founder && std::ranges::count(founding.survivors, member.id) == 0;
+    if (has_taken_over) std::erase_if(record.members, [](const RingMember& member) { return !member.up; });
+    if (std::ranges::none_of(record.members, &RingMember::up) || !has_room_for_epoch(state, EpochReason::loss)) return;
+    append_epoch(state, std::move(record), true);
+    state.declared_at = index;
+    for (auto& [name, mirror] : state.mirrors.by_name) mirror.damage.anywhere = true;
+  }
 }
 
 void State::found_anew(std::uint64_t index, const Founding& founding) {
@@ -424,7 +428,7 @@ void State::found_anew(std::uint64_t index, const Founding& founding) {
     replaced_log = founding.old_end;
     if (lost_changes == LostChanges::acknowledged) lost_changes = LostChanges::none;
     if (founding.others_may_have_served && formatted && !SD_BUG(old_log_is_current))
-      assume_lost_epoch(*this, index, founding);
+      assume_lost_epochs(*this, index, founding);
   }
   for (auto& [id, member] : members) {
     if (id == founding.founder) continue;

@@ -93,10 +93,19 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
 bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
   if (!is_here(here)) return next_strip(now, out);
   const bool stays = !can_move(here);
-  if (LossNote note = LossNote::decode(there_.note); is_wanted(note, holder_, here))
-    return set_aside(now, std::move(note), out);
-  if (outranks(there_, here)) return on_outranked(now, out);
-  if (outranks(here, there_) || is_wanted(LossNote::decode(here.note), holder_, there_)) {
+  const NodeTag holder = holder_.value_or(no_node);
+  if (LossNote note = LossNote::decode(there_.note); is_wanted(note, holder, here))
+    return set_aside(now, {oid_, std::move(note), holder, {}, true}, out);
+  if (outranks(there_, here)) {
+    // The replicas with the later writes may yet be declared lost.
+    LossNote note;
+    note.fillable.set();
+    note.since = there_.info.version.log_index();
+    const bool is_kept = from_->holds(oid_.remains()) || to_->holds(oid_.remains());
+    if (!holder_ || is_kept || oid_.is_remains() || !is_wanted(note, no_node, here)) return on_outranked(now, out);
+    return set_aside(now, {oid_, std::move(note)}, out);
+  }
+  if (outranks(here, there_) || is_wanted(LossNote::decode(here.note), holder, there_)) {
     complete_ = false;  // the next attempt goes the other way
     return next_strip(now, out);
   }
@@ -150,11 +159,10 @@ bool Move::on_copied(Time now, StoreEffects& out) {
   return false;
 }
 
-bool Move::set_aside(Time now, LossNote note, StoreEffects& out) {
+bool Move::set_aside(Time now, SetAside::Order order, StoreEffects& out) {
   step_ = Step::set_aside;
   StoreCalls& keeper = to_->holds(oid_.remains()) ? *to_ : *from_;
-  set_aside_ = std::make_unique<SetAside>(SetAside::Order{oid_, std::move(note), holder_, {}, true}, *from_, keeper,
-                                          ticket_, pool_);
+  set_aside_ = std::make_unique<SetAside>(std::move(order), *from_, keeper, ticket_, pool_);
   return set_aside_->start(now, out);
 }
 

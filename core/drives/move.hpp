@@ -29,7 +29,7 @@ class Move {
   using OnDamage = ObjectCopy::OnDamage;
   // Both stores outlive this, unless `abort` is called.
   Move(Oid oid, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool, OnDamage on_damage,
-       NodeTag holder = no_node)
+       std::optional<NodeTag> holder = {})
       : oid_(oid),
         from_(&from),
         to_(&to),
@@ -73,7 +73,7 @@ class Move {
   bool on_outranked(Time now, StoreEffects& out);
   void copy(Time now, StoreEffects& out);
   bool on_copied(Time now, StoreEffects& out);
-  bool set_aside(Time now, LossNote note, StoreEffects& out);
+  bool set_aside(Time now, SetAside::Order order, StoreEffects& out);
   ObjectKey key() const { return {oid_, strips_.back()}; }
 
   Oid oid_;
@@ -82,7 +82,7 @@ class Move {
   std::uint64_t ticket_;
   BufferPool& pool_;
   OnDamage on_damage_;
-  NodeTag holder_;
+  std::optional<NodeTag> holder_;     // see RemainsNote; nothing below disasters_level, which has no remains
   std::vector<std::uint8_t> strips_;  // left to move; the last is under way
   std::size_t surveyed_ = 0;
   Step step_ = Step::look_there;

@@ -65,7 +65,7 @@ std::optional<Oid> Mover::next_to_move(const std::function<bool(Oid)>& may_move)
   return {};
 }
 
-void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, NodeTag holder) {
+void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, std::optional<NodeTag> holder) {
   const std::vector<const Disk*> places = disks_.holders(oid);
   SD_ASSERT(!places.empty() && !move_, "what is moved is there, and nothing else is moved");
   const bool back = places.size() > 1 && doubles_[oid];

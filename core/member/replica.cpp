@@ -235,8 +235,9 @@ void Replica::move_next() {
   if (!context_.throttle.take(context_.now, 0, context_.state.recovery_rates)) return;
   const auto next = context_.store.mover().next_to_move([&](Oid oid) { return !uses(oid); });
   if (next)
-    context_.store.mover().move(context_.now, *next, context_.jobs.insert(member_detail::Moving{}), context_.out->store,
-                                member_detail::holder_tag(context_));
+    context_.store.mover().move(
+        context_.now, *next, context_.jobs.insert(member_detail::Moving{}), context_.out->store,
+        context_.state.level >= disasters_level ? std::optional(member_detail::holder_tag(context_)) : std::nullopt);
 }
 
 void Replica::on_moving(std::uint64_t id, StoreDone&& done) {

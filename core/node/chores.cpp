@@ -71,7 +71,9 @@ void Chores::remove_spent_remains(Time now) {
     next_remains_ = {remains.value + 1};
     const Oid oid = remains.original();
     const cluster::Vdi* vdi = state.find(oid.vid());
-    if (!vdi || vdi->deleting || cluster::is_unassessed(state, *vdi, ObjectRange::of(vdi->vid))) continue;
+    if (!vdi || vdi->deleting || cluster::is_unassessed(state, *vdi, ObjectRange::of(vdi->vid)) ||
+        !cluster::is_clean(state, vdi->pool, ObjectRange::of(oid)))
+      continue;
     if (const cluster::LossRecord* loss = cluster::loss_of(state, vdi->vid))
       if (oid.is_data() ? loss->ranges.has_declared(oid.index()) : loss->ranges.has_declared()) continue;
     peer::ObjectRequest request;

@@ -41,14 +41,16 @@ std::vector<const Period*> periods_in_doubt(const Question& q, Version winner) {
   return periods;
 }
 
-// A blind replica with a copy has shown all that it has. One that misses a drive may yet show more.
+// A blind or excluded replica has shown all that it has. One that misses a drive may yet show more.
 AwaitedReplicas awaited_in(const Question& q, const std::vector<const Period*>& periods) {
   AwaitedReplicas awaited;
   if (periods.empty()) return awaited;
   awaited.last_period = periods.back()->log_index;
   for (const NodeId node : periods.back()->acting) {
     const auto answer = std::ranges::find(q.answers, node, &Answer::from);
-    if (answer != q.answers.end() && !answer->declared_lost && answer->is_blind(*periods.front())) continue;
+    if (answer != q.answers.end() && !answer->declared_lost &&
+        (answer->is_blind(*periods.front()) || answer->incomplete))
+      continue;
     awaited.last.push_back(tag_of(node));
     if (std::ranges::all_of(periods, [&](const Period* each) { return member_set::contains(each->acting, node); }))
       awaited.always.push_back(tag_of(node));

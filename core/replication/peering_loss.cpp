@@ -13,6 +13,15 @@
 
 namespace sd::replication {
 
+// A node that has served without a drive, and cannot be asked, may have taken writes that this drive's copy lacks.
+static AwaitedReplicas without_missing_drives(const cluster::State& state, const Question& asked,
+                                              AwaitedReplicas awaited) {
+  for (const auto& [node, loss] : state.storage_losses)
+    if (loss.drive_since && std::ranges::count(asked.answers, node, &Answer::from) == 0)
+      std::erase(awaited.always, tag_of(node));
+  return awaited;
+}
+
 // Of the holders' notes, the one that a pull has brought, if any.
 void Peering::adopt_note(const Verdict& verdict) {
   bool found = false;
@@ -35,7 +44,7 @@ void Peering::doubt_winner(const Question& asked) {
   const std::uint64_t since = context_.state.declared_at;
   if (std::exchange(is_note_new_, true) && note_.since == since) return;
   const Blocks all = own_blocks();
-  AwaitedReplicas awaited = awaited_for_winner(asked, winner_);
+  AwaitedReplicas awaited = without_missing_drives(context_.state, asked, awaited_for_winner(asked, winner_));
   if (object_.oid.is_data() && note_.fillable == all) {
     std::erase_if(awaited.always, [&](NodeTag tag) { return std::ranges::count(note_.awaited.always, tag) == 0; });
   } else {
@@ -54,7 +63,7 @@ Peering::Next Peering::note_lost(const Question& asked) {
   note_.fillable = own_blocks();
   if (object_.oid.is_data()) note_.unreadable = note_.fillable;
   note_.since = context_.state.declared_at;
-  note_.awaited = awaited_for_lost(asked);
+  note_.awaited = without_missing_drives(context_.state, asked, awaited_for_lost(asked));
   is_note_new_ = is_lost_ = true;
   if (object_.redundancy.coded()) strips_ = assign_strips(asked, {});
   return begin_loss();
@@ -82,12 +91,13 @@ Peering::Next Peering::on_recorded() {
   return set_aside();
 }
 
-// A doubted winner is the newest copy that counts, so no other is worth keeping yet.
+// A doubted winner stays in place. An older copy may still fill an earlier loss.
 Peering::Next Peering::set_aside() {
   ActingSet holders;
-  if (note_.fillable.any() && (is_lost_ || !is_note_new_))
+  if (note_.fillable.any())
     for (const auto& [from, reply] : answers_)
-      if (!reply.incomplete && note_.wants(tag_of(from), reply.newest(), LossNote::decode(reply.note)))
+      if (!reply.incomplete && (is_lost_ || !is_note_new_ || reply.newest() < winner_) &&
+          note_.wants(tag_of(from), reply.newest(), LossNote::decode(reply.note)))
         holders.push_back(from);
   if (holders.empty()) return make_equal();
   stage_ = Stage::setting_aside;

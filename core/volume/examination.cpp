@@ -125,7 +125,11 @@ bool Examination::on_looked(Status status) {
 
 // Of one that names no object.
 bool Examination::resolve_entry(const IndexEntry& entry) {
-  const bool is_known = entry.doubted && task_.returned;
+  const bool is_known = entry.doubted && task_.returned && !task_.returned->doubted;
+  // An index that may be outdated is still newer than the ancestors' data.
+  if (entry.doubted && entry.kind == IndexEntry::Kind::none && task_.returned && task_.returned->doubted &&
+      task_.returned->kind == IndexEntry::Kind::tombstone)
+    return amend({IndexEntry::Kind::tombstone, 0, entry.awaited != no_node, entry.awaited});
   if (is_known && task_.returned->kind != IndexEntry::Kind::own) return amend(*task_.returned);
   if (is_known || (entry.awaited != no_node && !task_.holders.empty())) {
     result_.changed = true;
@@ -140,10 +144,15 @@ bool Examination::resolve_entry(const IndexEntry& entry) {
 bool Examination::take_returned_entry(const IndexEntry& entry) {
   if (!task_.returned) return false;
   const IndexEntry& returned = *task_.returned;
-  if (entry.doubted)
-    return amend(
-        {entry.kind, returned.kind == IndexEntry::Kind::none ? entry.missing : entry.missing & returned.missing});
-  if (returned.kind == IndexEntry::Kind::own || !note_.of_entry || note_.fillable.none()) return false;
+  if (entry.doubted) {
+    const bool tells =
+        returned.kind != IndexEntry::Kind::none && !(returned.doubted && returned.kind == IndexEntry::Kind::lost);
+    const auto missing = tells ? entry.missing & returned.missing : entry.missing;
+    if (!returned.doubted || missing != entry.missing)
+      return amend({entry.kind, missing, returned.doubted && missing != 0});
+  }
+  if (returned.doubted || returned.kind == IndexEntry::Kind::own || !note_.of_entry || note_.fillable.none())
+    return false;
   LossNote next = note_;  // no object was lost
   next.clear(note_.fillable);
   return change(next);

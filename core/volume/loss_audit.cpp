@@ -209,11 +209,14 @@ std::optional<IndexEntry> LossAudit::returned_entry(std::uint32_t index) const {
   const std::uint32_t offset = ObjectMap::place_of_entry(index).offset;
   const auto page = Salvage(returned.note, returned.reader->remains(), nullptr, parts_.context.pool)
                         .block(offset / limits::block_size);
-  if (!page || !page->certain) return {};
-  if (page->data.empty()) return IndexEntry{};
-  Reader reader(page->data.bytes().subspan(offset % limits::block_size));
-  const IndexEntry entry = IndexEntry::decode(reader, parts_.context.vid);
-  return entry.doubted || entry.kind == IndexEntry::Kind::foreign ? std::nullopt : std::optional(entry);
+  if (!page) return {};
+  IndexEntry entry;
+  if (!page->data.empty()) {
+    Reader reader(page->data.bytes().subspan(offset % limits::block_size));
+    entry = IndexEntry::decode(reader, parts_.context.vid);
+  }
+  entry.doubted = entry.doubted || !page->certain;
+  return entry.kind == IndexEntry::Kind::foreign ? std::nullopt : std::optional(entry);
 }
 
 // --- Replies

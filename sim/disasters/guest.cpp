@@ -65,7 +65,7 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
   stage_.trace("guest", "changes cells " + std::to_string(change.first) + " to " + std::to_string(change.end - 1) +
                             " of " + name + ", kind " + std::to_string(static_cast<int>(change.kind)) +
                             ", last stamp " + std::to_string(cells.back().history.back()));
-  const auto on_reply = [=, this, failures_before = failures](const Reply& reply) {
+  const auto on_reply = [=, this, sent = stage_.now](const Reply& reply) {
     const bool ok = error_of(reply).empty();
     if (!ok) stage_.trace("guest", error_of(reply));
     writes_ += ok ? 1 : 0;
@@ -74,8 +74,15 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
       if (ok && (change.kind == Kind::flushed || change.kind == Kind::zeros)) cell.on_flushed(entry);
       // The same holds for a write that may never have been acknowledged. One that was in flight during a failure
       // may have been destroyed before its reply arrived.
-      if ((!ok && has_met_disaster) || failures != failures_before) cell.may_be_lost = true;
+      if ((!ok && has_met_disaster) || last_failure >= sent) cell.may_be_lost = true;
     }
+    // An object is named before it is written. If it goes to a replica that has just failed, nobody can tell later
+    // which of its blocks still were a snapshot's.
+    const std::span object =
+        std::span(change.image->cells).subspan(change.first / cells_per_object * cells_per_object, cells_per_object);
+    if (!ok && has_met_disaster && sent < last_failure + seconds(2) &&
+        std::ranges::count(object, entry, &Cell::flushed_in) == 0)
+      for (Cell& cell : object) cell.may_be_lost = true;
     done(ok);
   };
   if (change.kind != Kind::trim)

@@ -21,7 +21,7 @@ class Guest {
   [[nodiscard]] std::uint64_t writes() const { return writes_; }
 
   bool has_met_disaster = false;
-  std::uint32_t failures = 0;
+  Time last_failure = 0;
 
  private:
   enum class Kind : std::uint8_t { flushed, unflushed, zeros, trim };

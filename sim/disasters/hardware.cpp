@@ -17,13 +17,13 @@ void Hardware::assess() {
   for (const auto& each : stage_.main().world.nodes)
     for (std::uint8_t number = 0; number < each->drives(); ++number) {
       const Drive drive{each->id(), number};
-      if (drives_.contains(drive) ? drives_.at(drive) == never : is_dead(each->id()))
+      if (drives_.contains(drive) ? !is_to_salvage(drive) : is_dead(each->id()))
         destroyed.insert(drive);
       else if (drives_.contains(drive) || nodes_.contains(each->id()))
         away.insert(drive);
     }
   remnants_.assess(state_, destroyed, away);
-  ++guest_.failures;
+  guest_.last_failure = stage_.now;
 }
 
 bool Hardware::may_stop(const NodeMachine& machine) const {
@@ -177,6 +177,10 @@ void Hardware::on_exit(MachineId node) {
 
 void Hardware::replace(MachineId node) {
   NodeMachine& its = machine(node);
+  if (has_drives_to_salvage(node)) {  // the simulator cannot take them out
+    std::erase_if(drives_, [&](const auto& each) { return each.first.first == node; });
+    assess();
+  }
   its.die(true);
   its.wipe();
   for (std::uint8_t number = 0; number < its.drives(); ++number) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "core/admin/cluster_view.hpp"
 #include "core/health/cluster_check.hpp"
@@ -67,8 +68,13 @@ bool Operator::look_after_machines() {
   if (serving.empty()) return false;
   for (const Drive& drive : hardware_.usable_drives_of_dead())
     if (salvage(*stage_.any_of(serving), drive)) return true;
+  // A salvage has to wait for recovery, which needs nodes.
+  const auto alive =
+      std::ranges::count_if(site.world.nodes, [&](const auto& each) { return !hardware_.is_dead(each->id()); });
+  const bool lacks_nodes =
+      std::cmp_less(alive, stage_.plan.cluster.strips()) && !is_all_assessed(site.state()) && stage_.one_in(20);
   for (const auto& machine : site.world.nodes)
-    if (hardware_.is_dead(machine->id()) && !hardware_.has_drives_to_salvage(machine->id()) &&
+    if (hardware_.is_dead(machine->id()) && (lacks_nodes || !hardware_.has_drives_to_salvage(machine->id())) &&
         (!gives_up_early || stage_.one_in(4)))
       return hardware_.replace(machine->id()), true;
   return false;
