@@ -59,12 +59,14 @@ bool SetAside::on_store(Time now, StoreDone&& done, StoreEffects& out) {
 bool SetAside::on_looked(Time now, StoreDone&& done, StoreEffects& out) {
   if (!is_wanted(order_.note, order_.holder, done)) return next_strip(now, out);
   earlier_ = 0;
+  is_noted_ = strips_.back() != 0 && LossNote::decode(done.note).fillable.any();
   if (done.pending.empty()) return compare(now, std::move(done), out);
   std::vector<Version> versions{done.info.version};
   for (const PendingVersion& each : done.pending) versions.push_back(each.version);
   if (const auto to = std::ranges::find(versions, order_.settle_to); to != versions.end() && *to != Version{})
     versions.erase(to + 1, versions.end());
-  earlier_ = static_cast<std::uint8_t>(std::min<std::size_t>(versions.size() - 1, ObjectKey::max_earlier_versions));
+  earlier_ = static_cast<std::uint8_t>(
+      std::min<std::size_t>(versions.size() - 1, is_noted_ ? 0 : ObjectKey::max_earlier_versions));
   next_version_ = versions[versions.size() - std::max<std::size_t>(earlier_, 1)];
   drops_rest_ = earlier_ <= 1;
   if (earlier_ == 0 || !done.info.exists) return settle(now, out);

@@ -48,7 +48,9 @@ class SetAside {
 
   [[nodiscard]] ObjectKey original() const { return {order_.oid, strips_.back()}; }
   [[nodiscard]] ObjectKey remains() const {
-    return {order_.oid.remains(), static_cast<std::uint8_t>(strips_.back() + earlier_ * ObjectKey::strips_per_version)};
+    return {order_.oid.remains(),
+            static_cast<std::uint8_t>(strips_.back() + (is_noted_ ? ObjectKey::max_earlier_versions : earlier_) *
+                                                           ObjectKey::strips_per_version)};
   }
   bool look(Time now, StoreEffects& out);
   bool next_strip(Time now, StoreEffects& out);
@@ -68,6 +70,7 @@ class SetAside {
   std::uint8_t earlier_ = 0;  // so many later versions of the strip will be kept
   Version next_version_;      // the first of those
   bool drops_rest_ = false;
+  bool is_noted_ = false;  // a strip that is itself to be filled must not replace the remains that can fill it
   StoreDone source_;
   std::optional<ObjectCopy> copy_;
   Status status_ = Status::ok;

@@ -28,7 +28,8 @@ bool LossAudit::is_due(Time now) const {
   const cluster::LossRecord* record = context.recorder.record();
   if (pass_ || !record || !context.serving) return false;
   if (ended_in_ != context.generation || record->acknowledged_at > ended_as_of_) return true;
-  if (cluster::is_audit_due(context.state, *context.state.find(context.vid), *record)) return now >= retry_at_;
+  if (cluster::is_audit_due(context.state, *context.state.find(context.vid), *record))
+    return now >= (record->noted_at > ended_as_of_ ? std::min(retry_at_, recount_at_) : retry_at_);
   return (is_stale_ && now >= recount_at_) || (!record->ranges.damaged.empty() && now >= reread_at_);
 }
 

@@ -69,6 +69,14 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
     const bool ok = error_of(reply).empty();
     if (!ok) stage_.trace("guest", error_of(reply));
     writes_ += ok ? 1 : 0;
+    // An object is named before it is written. If it goes to a replica that has just failed, nobody can tell later
+    // which of its blocks still were a snapshot's.
+    const std::span object =
+        std::span(change.image->cells).subspan(change.first / cells_per_object * cells_per_object, cells_per_object);
+    const bool has_met_failure =
+        has_met_disaster && sent < last_failure + seconds(2) && (!ok || stage_.now > sent + seconds(1));
+    if (has_met_failure && std::ranges::count(object, entry, &Cell::flushed_in) == 0)
+      for (Cell& cell : object) cell.may_be_lost = true;
     for (Cell& cell : cells) {
       if (!reply) cell.late.push_back(cell.history.back());
       if (ok && (change.kind == Kind::flushed || change.kind == Kind::zeros)) cell.on_flushed(entry);
@@ -76,13 +84,6 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
       // may have been destroyed before its reply arrived.
       if ((!ok && has_met_disaster) || last_failure >= sent) cell.may_be_lost = true;
     }
-    // An object is named before it is written. If it goes to a replica that has just failed, nobody can tell later
-    // which of its blocks still were a snapshot's.
-    const std::span object =
-        std::span(change.image->cells).subspan(change.first / cells_per_object * cells_per_object, cells_per_object);
-    if (!ok && has_met_disaster && sent < last_failure + seconds(2) &&
-        std::ranges::count(object, entry, &Cell::flushed_in) == 0)
-      for (Cell& cell : object) cell.may_be_lost = true;
     done(ok);
   };
   if (change.kind != Kind::trim)

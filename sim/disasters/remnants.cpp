@@ -86,24 +86,33 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
         const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
         stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
                                     remnants::describe({oid, strip}, found));
-        if (found.info.incomplete || oid.is_remains()) continue;
-        newest_[oid] = std::max(newest_[oid], version);
-        copies[oid].push_back({{machine.id(), number},
-                               strip,
-                               version,
-                               oid.is_data() ? remnants::stamps_in(drive.read({oid, strip})) : std::set<Stamp>{}});
+        if (found.info.incomplete) continue;
+        if (!oid.is_remains()) {
+          Version& newest = (oid.is_data() && LossNote::decode(found.note).fillable.any() ? noted_ : newest_)[oid];
+          newest = std::max(newest, version);
+        }
+        copies[oid.original()].push_back(
+            {{machine.id(), number},
+             static_cast<std::uint8_t>(strip % ObjectKey::strips_per_version),
+             version,
+             oid.is_data() ? remnants::stamps_in(drive.read({oid, strip})) : std::set<Stamp>{}});
       }
   }
 }
 
+// An object that waits to be filled needs its version from before the loss too.
 bool Remnants::is_intact(const cluster::Vdi& entry, Oid oid, const Copies& copies,
                          const std::set<Drive>& without) const {
-  const auto newest = newest_.find(oid);
-  if (newest == newest_.end() || !copies.contains(oid)) return newest == newest_.end();
-  std::set<std::uint8_t> strips;
-  for (const Copy& copy : copies.at(oid))
-    if (copy.version == newest->second && !without.contains(copy.drive)) strips.insert(copy.strip);
-  return strips.size() >= entry.redundancy(oid).data;
+  const auto has = [&](Version version) {
+    std::set<std::uint8_t> strips;
+    if (copies.contains(oid))
+      for (const Copy& copy : copies.at(oid))
+        if (copy.version == version && !without.contains(copy.drive)) strips.insert(copy.strip);
+    return strips.size() >= entry.redundancy(oid).data;
+  };
+  const Version whole = newest_.contains(oid) ? newest_.at(oid) : Version{};
+  return (!newest_.contains(oid) || has(whole)) &&
+         (!noted_.contains(oid) || noted_.at(oid) < whole || has(noted_.at(oid)));
 }
 
 void Remnants::assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away) {
@@ -122,7 +131,9 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
         return !is_parity && !destroyed.contains(copy.drive) && copy.stamps.contains(cell.history[cell.flushed]);
       };
       const auto own = copies.find(Oid::data(vdi->vid, index));
-      if (cell.flushed_in == vdi->vid && vdi->successor == 0 && own != copies.end() &&
+      // A later trim has made it a hole, which only the index tells from a snapshot's block.
+      const bool is_trimmed = std::ranges::count(std::span(cell.history).subspan(cell.flushed + 1), 0) > 0;
+      if (!is_trimmed && cell.flushed_in == vdi->vid && vdi->successor == 0 && own != copies.end() &&
           std::ranges::any_of(own->second, has_stamp))
         continue;
       // Without an index, nothing shows that an object was never written.

@@ -38,6 +38,7 @@ class Remnants {
   Stage& stage_;
   Images& images_;
   std::map<Oid, Version> newest_;  // that any drive was seen to have
+  std::map<Oid, Version> noted_;   // likewise, of versions that wait to be filled
 };
 
 }  // namespace sd::sim::disasters
