@@ -461,7 +461,10 @@ std::vector<DiskStatus> Storage::list() const {
   }
   for (const Effects::Attach& disk : attaching_) add(disk.number, disk.path);
   // A later plug of the same drive has a higher number.
-  if (salvage_ && salvage_->status().number == last_disk_) disks.push_back(salvage_->status());
+  if (salvage_ && salvage_->status().number == last_disk_) {
+    disks.push_back(salvage_->status());
+    if (is_salvage_attached_) disks.back().state = DiskStatus::State::starting;  // the next one cannot begin yet
+  }
   return disks;
 }
 

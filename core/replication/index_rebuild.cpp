@@ -12,6 +12,14 @@ namespace sd::replication {
 
 namespace {
 constexpr std::uint64_t entries_per_step = 4096;
+
+// The entry was made while a replica was away, so its parent's data is no older than that replica's copies.
+bool began_degraded(const Question& q) {
+  const Period& first = q.periods.front();
+  if (q.declared_at == 0 || q.created_index < first.log_index) return false;
+  return first.acting.size() < q.redundancy.size() ||
+         (q.periods.size() > 1 && q.created_index > q.periods[1].log_index);
+}
 }  // namespace
 
 IndexRebuild::IndexRebuild(const Context& context, Oid index_object, std::optional<NodeId> older)
@@ -160,8 +168,9 @@ void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has
     if (!blocked_) add_own(older);
     return;
   }
-  IndexEntry entry = older.value_or(
-      IndexEntry{given_up && !began_unwritten(question) ? IndexEntry::Kind::lost : IndexEntry::Kind::none});
+  const bool has_older_version = began_unwritten(question) || (shared_pieces() != 0 && began_degraded(question));
+  IndexEntry entry =
+      older.value_or(IndexEntry{given_up && !has_older_version ? IndexEntry::Kind::lost : IndexEntry::Kind::none});
   if (question.declared_at != 0 && (given_up || verdict.doubted) && !SD_BUG(lost_is_unwritten)) {
     const std::vector<NodeTag> awaited = awaited_for_winner(question, {}).always;
     entry.awaited = awaited.empty() || entry.awaited != no_node ? unknown_node : awaited.front();

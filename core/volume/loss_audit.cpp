@@ -18,6 +18,12 @@ constexpr Time rest_per_work = 10;  // between passes that only follow clients' 
 
 // --- Passes
 
+// Recovery still adds to the record. Passes then back off, so that all of them cost about as much as the last.
+static bool is_growing(const replication::Context& context, const cluster::LossRecord& record, std::uint64_t since) {
+  return record.noted_at > since &&
+         cluster::is_unassessed(context.state, *context.state.find(context.vid), ObjectRange::of(context.vid));
+}
+
 bool LossAudit::covers(std::uint32_t index) const {
   const cluster::LossRecord* record = parts_.context.recorder.record();
   return record && (record->ranges.has_declared(index) || record->ranges.damaged.covers(index));
@@ -28,6 +34,7 @@ bool LossAudit::is_due(Time now) const {
   const cluster::LossRecord* record = context.recorder.record();
   if (pass_ || !record || !context.serving) return false;
   if (ended_in_ != context.generation || record->acknowledged_at > ended_as_of_) return true;
+  if (is_growing(context, *record, ended_as_of_)) return now >= reread_at_;
   if (cluster::is_audit_due(context.state, *context.state.find(context.vid), *record))
     return now >= (record->noted_at > ended_as_of_ ? std::min(retry_at_, recount_at_) : retry_at_);
   return (is_stale_ && now >= recount_at_) || (!record->ranges.damaged.empty() && now >= reread_at_);
@@ -80,7 +87,9 @@ std::optional<cluster::ReviseLoss> LossAudit::conclude() {
   result.changed = changed_at_ != 0 && changed_at_ >= entry.revised_at;
   const bool differs = result.changed || result.ranges != pass->record.ranges || result.bytes != pass->record.bytes;
   const Time work = context.now - pass->began;
-  pause_ = differs ? audits::least_pause : std::clamp(2 * pause_, audits::least_pause, audits::longest_reread_pause);
+  pause_ = differs && !is_growing(context, pass->record, ended_as_of_)
+               ? audits::least_pause
+               : std::clamp(2 * pause_, audits::least_pause, audits::longest_reread_pause);
   retry_at_ = context.now + work + std::min(pause_, audits::longest_retry_pause);
   recount_at_ = context.now + audits::rest_per_work * work + audits::least_pause;
   reread_at_ = recount_at_ + pause_;

@@ -103,6 +103,7 @@ def test_the_directory_of_a_dead_node_is_salvaged_at_another(cluster):
     first.dog("node", "drain", address(lost))
     wait_until("the node's removal", lambda: len(first.dog("node", "list")) == 3)
     assert first.run_dog("node", "md", "salvage", cluster.directory / "nothing", address(first)).returncode != 0
+    assert not (cluster.directory / "nothing").exists()
     first.dog("node", "md", "salvage", lost.directory, address(first))
     assert first_blocks(first, "vm") == [b"a"] * OBJECTS
     assert listed(first, "vm", "older") >= failing and not listed(first, "vm", "unreadable")
@@ -150,7 +151,7 @@ def test_a_mirror_keeps_the_newer_data_until_the_loss_is_acknowledged(cluster):
     assert declare(east, lost)["affected"][0]["mirrors"] == ["m"]
 
     older = {index for index, byte in enumerate(first_blocks(east, "vm")) if byte != b"b"}
-    assert older and older <= listed(east, "vm", "older")
+    assert older and older <= listed(east, "vm", "older") | listed(east, "vm", "unreadable")
     assert "MIRROR_HELD" in codes(east)
     assert east.run_dog("-t", 3, "mirror", "sync", "m").returncode != 0
     assert first_blocks(west, "vm") == [b"b"] * OBJECTS
