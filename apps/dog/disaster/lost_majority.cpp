@@ -99,10 +99,15 @@ std::vector<std::string> await_survivors(const Options& options, Client& founder
 void replace_log(const Options& options, Client& client, const client::ClusterReport& cluster,
                  const ForceOptions& force) {
   using namespace lost_majority;
-  const auto own = client.report<client::NodeReport>(client::NodeDetail{});
-  if (own.has_lost_log && own.group == 0)
-    throw CommandError(exit_code::failed,
-                       "the drives of this node hold no copy of the cluster state; contact another node");
+  auto own = client.report<client::NodeReport>(client::NodeDetail{});
+  // A node that has just started is still reading its drives.
+  for (const auto deadline = Clock::now() + std::chrono::seconds(10); own.has_lost_log && own.group == 0;) {
+    if (Clock::now() >= deadline)
+      throw CommandError(exit_code::failed,
+                         "the drives of this node hold no copy of the cluster state; contact another node");
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    own = client.report<client::NodeReport>(client::NodeDetail{});
+  }
   const bool others_rejoin = own.stored_level >= disasters_level;
   std::vector<Survivor> all{{{.id = own.id, .address = client.where()}, own}};
   if (others_rejoin && !force.own_log) std::ranges::move(find_others(options, own), std::back_inserter(all));

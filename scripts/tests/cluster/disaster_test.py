@@ -1,4 +1,4 @@
-"""The commands of "Nodes lost for good" and "A drive was missing" in docs/troubleshooting.md keep what has survived."""
+"""The commands of "Declare what is lost" and "A lost majority" in docs/disasters.md keep what has survived."""
 import shutil
 import subprocess
 

@@ -94,7 +94,7 @@ check "and written" eval 'dog_on 0 vdi write single <"$work/single"'
 check "node 2 is killed" kill_node 2
 check "it is given up" wait_until 20 "the order to be taken" dog_on 0 cluster recover force --yes
 check "the cluster gets over it" wait_until 60 "recovery to end" recovery_is_over 0
-check_exit 6 BLOCKS_LOST "dog cluster check says what is lost" dog_on 0 --json cluster check
+check_exit 6 DATA_LOST "dog cluster check says what is lost" dog_on 0 --json cluster check
 check_exit '[1-9]' '' "what is lost cannot be read" eval 'dog_on 0 vdi read single | cmp - "$work/single"'
 check_exit 0 'could not be read' "what is left can be saved" eval 'dog_on 0 vdi read single --skip-lost >"$work/rest"'
 check "it is as it was, and zeros are in place of the rest" "$SD_PYTHON" -c '

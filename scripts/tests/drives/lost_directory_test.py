@@ -33,9 +33,9 @@ def test_the_data_drives_keep_their_only_copies(cluster, store):
 
     lost.options += ["--existing", "--rebuild-directory"]
     lost.start()
-    wait_until("the node's return", lambda: "JOURNAL_DAMAGED" in first.run_dog("--json", "cluster", "check").stdout)
+    wait_until("the node's return", lambda: lost.run_dog("vdi", "read", "single", 0, 1).returncode == 0)
+    cluster.wait_healthy()
     assert {node["id"] for node in first.dog("node", "list")} == ids
-    first.dog("cluster", "recover", "force", "--damaged", "--yes")
     client = connect(first, "single")
     assert all(client.pread(4096, offset) == b"d" * 4096 for offset in OFFSETS)
 

@@ -23,5 +23,8 @@ def test_the_only_copy_is_served_again_when_the_operator_accepts_the_loss(cluste
     wait_until("the finding", lambda: "JOURNAL_DAMAGED" in node.run_dog("--json", "cluster", "check").stdout)
     assert node.run_dog("-t", 2, "vdi", "read", "disk", 0, 4096).stdout == ""
     node.dog("cluster", "recover", "force", "--damaged", "--yes")
+    assert node.run_dog("vdi", "read", "disk", 0, 4096).stdout == "d" * 4096
+    assert [each["kind"] for each in node.dog("vdi", "loss", "disk")["ranges"]] == ["older"]
+    node.dog("vdi", "loss", "--acknowledge", "disk", "--yes")
     cluster.wait_healthy()
     assert node.run_dog("vdi", "read", "disk", 0, 4096).stdout == "d" * 4096

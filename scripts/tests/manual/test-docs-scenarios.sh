@@ -175,13 +175,16 @@ troubleshooting_setup() {
   start_site 3
   fill_vdi web1
 }
-troubleshooting_before_nodes_lost_for_good_1() {
+troubleshooting_verify() { vdi_equals web1 web1.data; }
+
+disasters_setup() { troubleshooting_setup; }
+disasters_before_a_lost_majority_1() {
   crash_daemon 10.0.0.2
   crash_daemon 10.0.0.3
   wait_until 60 "the majority to be lost" json_holds '.code == "NO_MAJORITY"' cluster info
   sleep 3  # a forced recovery is refused for one more lease, whose end no command shows
 }
-troubleshooting_verify() { vdi_equals web1 web1.data; }
+disasters_verify() { vdi_equals web1 web1.data; }
 
 s3_setup() {
   start_site 3

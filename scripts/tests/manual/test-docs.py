@@ -24,10 +24,12 @@ from test_docs_markdown import Page  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[3]
 USER_PAGES = ["operations", "volumes", "backups", "s3", "files", "monitoring", "troubleshooting", "configuration",
+              "disasters",
               "locks", "catalogs", "vhost-user", "stores", "protection", "pools", "limits", "install"]
 README_SECTION = "try-it-by-hand"
 # Pages of which only some sections run. test-package.sh follows the install page on systems with the packages.
 SECTIONS = {"README.md": {README_SECTION},
+            "docs/disasters.md": {"a-lost-majority"},  # loss_record_test.py and rebuild_cluster_test.py have the rest
             "docs/install.md": {"prepare-the-nodes", "three-machines", "connect-a-client"}}
 PAGE_TIMEOUT_S = 400
 CANNOT_RUN_HERE = 77
