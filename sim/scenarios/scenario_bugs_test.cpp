@@ -232,7 +232,8 @@ TEST(PlantedBugs, AMemberGoesOnWithoutWhatItsDiskHasLost) {
 // A disk with one copy, one node gone for good and given up. What only it had is lost, and stays so until it is written
 // again; everything else goes on, and recovery comes to its end.
 std::string lose_the_only_copy() {
-  Scenario s({.nodes = 3, .copies = 1, .objects = 24});
+  // The next level records such a loss in notes, which sim/disasters tests.
+  Scenario s({.nodes = 3, .copies = 1, .objects = 24, .release = disasters_level - 1});
   EXPECT_TRUE(s.write_all(0, 24));
   EXPECT_EQ(s.flush(0), Answer::ok);
   const std::uint32_t lost = (s.leader() + 1) % 3, other = s.leader();
@@ -287,7 +288,7 @@ TEST(PlantedBugs, AnIndexThatWasGivenUpNamesNothing) { expect_caught(SimBug::los
 
 // Likewise of a disk with one parity and two nodes gone: there the loss ends stripe by stripe.
 std::string lose_too_many_strips(std::uint32_t data) {
-  Scenario s({.nodes = data + 3, .copies = 2, .data_strips = data, .objects = 24});
+  Scenario s({.nodes = data + 3, .copies = 2, .data_strips = data, .objects = 24, .release = disasters_level - 1});
   EXPECT_TRUE(s.write_all(0, 24));
   EXPECT_EQ(s.flush(0), Answer::ok);
   s.run(seconds(5));

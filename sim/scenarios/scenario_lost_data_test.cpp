@@ -220,10 +220,11 @@ void lose_the_index(const Shape& shape, bool with_snapshot) {
   EXPECT_EQ(s.trouble(), "");
 }
 
+// The next level also returns surviving strips, and doubts what the snapshot shows: sim/disasters tests that.
 TEST(LostIndex, IsRebuiltOverASnapshot) {
-  lose_the_index({.nodes = 5, .copies = 1, .objects = objects}, true);
-  lose_the_index({.nodes = 5, .copies = 2, .data_strips = 2, .objects = objects}, true);
-  lose_the_index({.nodes = 7, .copies = 2, .data_strips = 3, .objects = objects}, true);
+  lose_the_index({.nodes = 5, .copies = 1, .objects = objects, .release = disasters_level - 1}, true);
+  lose_the_index({.nodes = 5, .copies = 2, .data_strips = 2, .objects = objects, .release = disasters_level - 1}, true);
+  lose_the_index({.nodes = 7, .copies = 2, .data_strips = 3, .objects = objects, .release = disasters_level - 1}, true);
 }
 
 TEST(Scale, ALostIndexIsRebuiltBeyondTwoTerabytes) {

@@ -109,7 +109,7 @@ TEST(FairShares, AGuestThatArrivesLaterAndSendsAtAFixedRate) {
   Busy c;
   const auto p99 = [&] {
     LoadClient guest(c.s.world(), {.depth = 0});
-    for (int ms = 0; ms < 3200; ++ms) {
+    for (int ms = 0; ms < 5000; ++ms) {
       if (ms == 2500) guest.reset();
       guest.send_one();
       c.s.run(milliseconds(1));
