@@ -91,13 +91,13 @@ bool Examination::on_done(Status status, const Payload& payload) {
 }
 
 bool Examination::on_looked(Status status) {
-  constexpr std::uint32_t max_rounds = 8 * limits::blocks_per_object;  // clients may change the note again and again
+  constexpr std::uint32_t most_looks = 8 * limits::blocks_per_object;  // clients may change the note again and again
   if (status == Status::damaged) {                                     // the page of the index
     result_.damaged = replication::notes::blocks_in_vdi(parts_.context, task_.index);
     result_.loss = ObjectLoss{result_.damaged, {}, {}};
     return true;
   }
-  if ((status != Status::ok && status != Status::not_found) || ++rounds_ > max_rounds) {
+  if ((status != Status::ok && status != Status::not_found) || ++rounds_ > most_looks) {
     fail();
     return true;
   }
