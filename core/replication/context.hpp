@@ -123,7 +123,7 @@ struct Op {
   ActingSet waiting_for;  // members that have not answered
   // A write that waits for what strips hold.
   bool reads_old_data() const { return coded && coded->fragments.empty() && !coded->parts.empty(); }
-  std::unique_ptr<CodedIo> coded;      // of a read or write of an erasure-coded object that is under way, or is to be
+  std::unique_ptr<CodedIo> coded;      // of a read or write of an erasure-coded object that is in flight or queued
   std::unique_ptr<NoteChange> change;  // write, zero; usually null
   std::optional<std::string> note;     // write, zero that is in flight: it replaces the object's note
 };

@@ -163,7 +163,7 @@ class Peering {
   bool final_ = false;  // the decision need not be written down
   bool blank_ = false, may_be_empty_ = false;
   bool is_lost_ = false;  // the object was written, and cannot be made from the replies
-  Payload contents_;      // of an index that is made anew
+  Payload contents_;      // of an index that is rebuilt
   std::unique_ptr<IndexRebuild> rebuild_;
   ActingSet laggards_;
   ActingSet holders_;                 // of strips
