@@ -93,7 +93,7 @@ std::string to_string(Oid oid);
 struct ObjectKey {
   constexpr ObjectKey() = default;
   constexpr ObjectKey(Oid object, std::uint8_t number = 0) : oid(object), strip(number) {}
-  // The remains of a strip's earlier versions have multiples of this added to the strip's number.
+  // A node keeps remains of several versions, which have multiples of this added to the strip's number.
   static constexpr std::uint8_t strips_per_version = 32, max_earlier_versions = 3;
   Oid oid;
   std::uint8_t strip = 0;

@@ -23,7 +23,7 @@ inline constexpr std::uint32_t sector_size = 512;
 // Of the index of a disk: see core/volume/object_map.hpp.
 inline constexpr std::uint32_t index_entry_size = 8;
 inline constexpr std::uint32_t index_entries_per_object = object_size / index_entry_size;
-inline constexpr std::size_t max_object_note = 1000;  // bytes: core/base/loss_note.hpp
+inline constexpr std::size_t max_object_note = 1040;  // bytes: core/base/loss_note.hpp
 // The first write to what a disk shares with a snapshot copies pieces of this size: one bit of an entry for each.
 inline constexpr std::uint32_t piece_size = object_size / 32;
 // 16 PiB: 2^32 objects, all that the 32-bit object index can name.

@@ -14,7 +14,7 @@ enum class SetForm : std::uint8_t { prefix, bitmap };
 constexpr std::size_t remains_header_bytes = 4 + 8;
 constexpr std::size_t list_bytes = 1 + 4 * AwaitedReplicas::max_nodes;
 constexpr std::size_t set_bytes = 1 + limits::blocks_per_object / 8;
-static_assert(remains_header_bytes + 2 + 5 * sizeof(std::uint64_t) + 2 * list_bytes + 5 * set_bytes <=
+static_assert(remains_header_bytes + 2 + 9 * sizeof(std::uint64_t) + 2 * list_bytes + 7 * set_bytes <=
               limits::max_object_note);
 
 void put_set(Writer& out, const Blocks& blocks) {
@@ -54,6 +54,13 @@ bool AwaitedReplicas::vouch_for(NodeTag holder, Version version) const {
          (version.log_index() >= last_period && std::ranges::count(last, holder) > 0);
 }
 
+Version LossNote::version_of(std::uint32_t block) const {
+  Version version = base;
+  for (const Newer* newer : {&rewritten, &filled})
+    if (newer->blocks[block]) version = std::max(version, newer->version);
+  return unreadable[block] ? Version{} : version;
+}
+
 void LossNote::clear(const Blocks& blocks) {
   for (Blocks* set : {&unreadable, &older, &fillable, &damaged}) *set &= ~blocks;
 }
@@ -71,6 +78,10 @@ std::string LossNote::encode() const {
   for (const Blocks* set : {&unreadable, &older, &fillable, &damaged, &pinned}) note_format::put_set(out, *set);
   out.u64(since);
   put(out, base);
+  for (const Newer* newer : {&rewritten, &filled}) {
+    put(out, newer->version);
+    note_format::put_set(out, newer->blocks);
+  }
   note_format::put_tags(out, awaited.always);
   note_format::put_tags(out, awaited.last);
   out.u64(awaited.last_period);
@@ -88,6 +99,10 @@ LossNote LossNote::decode(std::string_view bytes) {
     *set = note_format::get_set(in);
   note.since = in.u64();
   get(in, note.base);
+  for (Newer* newer : {&note.rewritten, &note.filled}) {
+    get(in, newer->version);
+    newer->blocks = note_format::get_set(in);
+  }
   note.awaited.always = note_format::get_tags(in);
   note.awaited.last = note_format::get_tags(in);
   note.awaited.last_period = in.u64();

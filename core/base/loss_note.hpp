@@ -21,7 +21,7 @@ constexpr NodeTag tag_of(NodeId id) { return static_cast<NodeTag>(id % (unknown_
 
 // The replicas that took part in the periods whose writes may be lost.
 struct AwaitedReplicas {
-  static constexpr std::size_t max_nodes = 8;
+  static constexpr std::size_t max_nodes = 6;
   std::vector<NodeTag> always;    // in all of these periods
   std::vector<NodeTag> last;      // in the last one
   std::uint64_t last_period = 0;  // its log index
@@ -32,6 +32,13 @@ struct AwaitedReplicas {
 };
 
 struct LossNote {
+  // Blocks that have their contents from a later version than `base`.
+  struct Newer {
+    Version version;
+    Blocks blocks;
+    friend bool operator==(const Newer&, const Newer&) = default;
+  };
+
   Blocks unreadable;  // their data is lost: reads and partial writes fail
   Blocks older;       // they may lack flushed writes
   Blocks fillable;    // of those two, the ones that nobody has written since
@@ -41,11 +48,15 @@ struct LossNote {
   // The rest concerns `fillable`.
   std::uint64_t since = 0;  // log index of the declaration; copies with later versions descend from the loss
   Version base;             // the object continued from this version, so an older copy adds nothing
+  Newer rewritten;          // by clients, between an earlier loss and this one
+  Newer filled;             // from the newest remains so far
   AwaitedReplicas awaited;
   bool of_entry = false;  // the object was made for an index entry that was in doubt, and may never have existed
   std::uint64_t filled_from = 0;  // a hash of the remains that were last used
 
   [[nodiscard]] bool empty() const { return (unreadable | older | fillable | damaged | pinned).none(); }
+  // A fillable block has the writes up to this version at least, so an older copy must not fill it.
+  [[nodiscard]] Version version_of(std::uint32_t block) const;
   // Ends the loss of these blocks.
   void clear(const Blocks& blocks);
   // Whether a complete copy with the note `own` may fill blocks, or show that nothing was lost.

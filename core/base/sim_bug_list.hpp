@@ -170,6 +170,12 @@
   X(older_data_is_silent, "peering continues from an older copy, and records no loss")                                \
   X(fill_over_new_write, "a copy that returns also fills blocks that were overwritten since the loss")                \
   X(any_copy_ends_loss, "any copy that returns ends the record of a loss, also an outdated one")                      \
+  X(first_loss_fills_second, "a copy from before an earlier loss fills blocks that were written between the losses")  \
+  X(remains_replace_remains, "after a second loss, the newer remains replace those that can fill the first")          \
+  X(guessed_object_is_lost, "an object that a rebuilt index only guessed stays lost when the real index returns")     \
+  X(outdated_strip_is_awaited, "an object waits for a replica whose lost writes an operator has accepted")            \
+  X(absent_node_vouches, "a lost node that rejoins is a witness, although the others could have served without it")   \
+  X(salvage_skips_remains, "a salvage ignores the remains that the drive holds of an earlier loss")                   \
   X(copy_doubted_blocks, "a child copies blocks that may be older from its snapshot, and records nothing")            \
   X(conversion_drops_loss, "a conversion copies blocks that may be older, and the record of them goes")               \
   X(mirror_sends_older, "a mirror sends blocks that may be older over the secondary's newer ones")                    \

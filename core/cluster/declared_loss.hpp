@@ -54,6 +54,7 @@ struct Founding {
   std::uint64_t old_group = 0;
   LogEnd old_end = {};
   bool others_may_have_served = false;  // after this log ends
+  std::vector<NodeId> needed = {};      // of those others: the voters without which they had no majority
 };
 
 }  // namespace sd::cluster

@@ -7,6 +7,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/drain.hpp"
+#include "core/cluster/mirror_cuts.hpp"
 #include "core/cluster/perform.hpp"
 
 namespace sd::cluster {
@@ -405,13 +406,17 @@ void recall_needed_members(State& state, std::uint64_t index) {
 }
 
 // Two epochs stand for the time in which the lost nodes may have served alone, so peering doubts what they could write.
-// In the second one they have also taken over the survivors' share.
+// In the second one they have also taken over the survivors' share. A node that rejoins took no part in that time,
+// so it is a witness only if the others could not have served without it.
 static void assume_lost_epochs(State& state, std::uint64_t index, const Founding& founding) {
   for (const bool has_taken_over : {false, true}) {
     EpochRecord record = next_epoch(state, has_taken_over ? index - 1 : index - 2);
-    for (RingMember& member : record.members)
+    for (RingMember& member : record.members) {
       member.up = member.given_up =
           member.id != founding.founder && std::ranges::count(founding.survivors, member.id) == 0;
+      if (member.up && std::ranges::count(founding.needed, member.id) == 0 && !SD_BUG(absent_node_vouches))
+        member.incarnation = RingMember::assumed;
+    }
     if (has_taken_over) std::erase_if(record.members, [](const RingMember& member) { return !member.up; });
     if (std::ranges::none_of(record.members, &RingMember::up) || !has_room_for_epoch(state, EpochReason::loss)) return;
     append_epoch(state, std::move(record), true);
@@ -429,6 +434,12 @@ void State::found_anew(std::uint64_t index, const Founding& founding) {
     if (lost_changes == LostChanges::acknowledged) lost_changes = LostChanges::none;
     if (founding.others_may_have_served && formatted && !SD_BUG(old_log_is_current))
       assume_lost_epochs(*this, index, founding);
+  }
+  // The other cluster may have cuts that only the lost end of the log knew, and equal serials mean equal contents.
+  static_assert(LogEnd::index_jump % 2 == 0, "each side keeps its parity");
+  for (auto& [name, mirror] : mirrors.by_name) {
+    mirror.next_serial += LogEnd::index_jump;
+    if (mirror.role == MirrorRole::primary) supersede_cuts(mirror);
   }
   for (auto& [id, member] : members) {
     if (id == founding.founder) continue;

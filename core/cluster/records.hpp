@@ -1,6 +1,7 @@
 // What the cluster's state (state.hpp) and its commands (commands.hpp) are made of: members, epochs, disks.
 #pragma once
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <string>
 #include <vector>
@@ -77,6 +78,7 @@ struct Member {
 
 // One configuration of the data ring.
 struct RingMember {
+  static constexpr Incarnation assumed = std::numeric_limits<Incarnation>::max();  // it may not have taken part
   NodeId id = 0;
   Incarnation incarnation = 0;
   std::uint32_t zone = 0;

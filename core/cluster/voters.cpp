@@ -114,6 +114,10 @@ std::optional<VoterChange> best_change(std::span<const VoterCandidate> members, 
   }
   if (draining && learner && voters <= std::max<std::size_t>(wanted, 2)) return replace(draining);
   if (gone && voters > 3 && live <= voters / 2 + 1) return put_out(gone);
+  // Until it has lost its vote, it cannot leave the node list.
+  if (const VoterCandidate* retired = first_voter(members, [](const auto& m) { return m.gone && m.draining; });
+      retired && voters > 3)
+    return put_out(retired);
   if (voters % 2 == 0 && voters > wanted) {
     if (gone && voters > 2) return put_out(gone);
     if (draining && (can_spare || !draining->up)) return put_out(draining);

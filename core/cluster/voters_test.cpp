@@ -115,6 +115,14 @@ TEST_F(Voters, OneThatIsGoneKeepsItsVoteUntilItsSuccessorHasOne) {
   EXPECT_EQ(settle(), "VVVVlV");
 }
 
+TEST_F(Voters, OneThatWasDrainedOrReplacedLosesItsVoteIfThreeAreLeft) {
+  make("VVVVv");
+  members[4].gone = members[4].draining = true;
+  settle();
+  EXPECT_FALSE(members[4].voter);
+  EXPECT_EQ(voters(), 3U);
+}
+
 TEST_F(Voters, OneThatIsGoneKeepsItsVoteIfNobodyCanReplaceIt) {
   make("VVv");
   members[2].gone = true;

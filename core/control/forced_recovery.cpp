@@ -87,10 +87,12 @@ void ControlPlane::found_anew(Time now) {
     raft.abstain(false);
   }
   // A node that is still a member in its own log has followed the leader until that went silent.
-  const auto lost = std::ranges::count_if(voters, [&](NodeId voter) {
-    return voter != founding.founder && std::ranges::count(founding.survivors, voter) == 0;
+  const std::size_t majority = voters.size() / 2 + 1;
+  std::erase_if(voters, [&](NodeId voter) {
+    return voter == founding.founder || std::ranges::count(founding.survivors, voter) > 0;
   });
-  founding.others_may_have_served = 2 * lost > std::ssize(voters) && (were_cut_off_ || !context_.is_member());
+  founding.others_may_have_served = voters.size() >= majority && (were_cut_off_ || !context_.is_member());
+  if (voters.size() == majority) founding.needed = std::move(voters);
   significant_at_ = std::max(context_.state.applied, raft.last_index()) + forced_recovery::index_jump;
   if (inherits) context_.written_off_at = significant_at_;
   context_.state.found_anew(significant_at_, founding);

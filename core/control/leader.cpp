@@ -311,7 +311,7 @@ cluster::VoterCandidate Leader::candidate(Time now, NodeId node, bool voter) con
   if (member) {
     c.zone = member->zone;
     c.up = member->up && (hears(now, node) || SD_BUG(promote_unheard));
-    c.draining = member->draining;
+    c.draining = member->draining || context_.state.is_replaced(*member);
   }
   // One that stopped cleanly is likely to be back soon, and others may stop just now: its vote is given away no sooner
   // than that of one that lost its power. Only one that was drained is not awaited.

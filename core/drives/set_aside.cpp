@@ -15,15 +15,22 @@ bool is_wanted(const LossNote& note, NodeTag holder, const StoreDone& copy) {
   return note.wants(holder, newest, own) && !is_placeholder;
 }
 
+SetAside::SetAside(Order order, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool)
+    : order_(std::move(order)), from_(from), to_(to), ticket_(ticket), pool_(pool) {
+  for (const Oid oid : {order_.oid, order_.oid.remains()})
+    if (oid == order_.oid || (order_.takes_remains && !SD_BUG(salvage_skips_remains)))
+      for (const std::uint8_t strip : from.strips(oid)) keys_.emplace_back(oid, strip);
+}
+
 bool SetAside::look(Time now, StoreEffects& out) {
-  if (strips_.empty()) return true;
+  if (keys_.empty()) return true;
   step_ = Step::looking;
   from_.query(now, ticket_, original(), out);
   return false;
 }
 
 bool SetAside::next_strip(Time now, StoreEffects& out) {
-  strips_.pop_back();
+  keys_.pop_back();
   return look(now, out);
 }
 
@@ -57,9 +64,11 @@ bool SetAside::on_store(Time now, StoreDone&& done, StoreEffects& out) {
 }
 
 bool SetAside::on_looked(Time now, StoreDone&& done, StoreEffects& out) {
+  if (original().oid != order_.oid) done.note = RemainsNote::decode(done.note).own.encode();
   if (!is_wanted(order_.note, order_.holder, done)) return next_strip(now, out);
   earlier_ = 0;
-  is_noted_ = strips_.back() != 0 && LossNote::decode(done.note).fillable.any();
+  is_noted_ = original().oid == order_.oid && order_.oid.is_data() && LossNote::decode(done.note).fillable.any() &&
+              !SD_BUG(remains_replace_remains);
   if (done.pending.empty()) return compare(now, std::move(done), out);
   std::vector<Version> versions{done.info.version};
   for (const PendingVersion& each : done.pending) versions.push_back(each.version);

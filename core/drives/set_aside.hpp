@@ -23,19 +23,14 @@ class SetAside {
  public:
   struct Order {
     Oid oid;
-    LossNote note;             // of the object as it is now, or is about to be
-    NodeTag holder = no_node;  // see RemainsNote
-    Version settle_to = {};    // pending writes up to this one are kept; if the strip cannot be at it, all are
-    bool removes = false;      // the original
+    LossNote note;               // of the object as it is now, or is about to be
+    NodeTag holder = no_node;    // see RemainsNote
+    Version settle_to = {};      // pending writes up to this one are kept; if the strip cannot be at it, all are
+    bool removes = false;        // the original
+    bool takes_remains = false;  // those that a foreign drive holds itself are copied too
   };
 
-  SetAside(Order order, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool)
-      : order_(std::move(order)),
-        from_(from),
-        to_(to),
-        ticket_(ticket),
-        pool_(pool),
-        strips_(from.strips(order_.oid)) {}
+  SetAside(Order order, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool);
 
   // Both return true when it has ended.
   bool start(Time now, StoreEffects& out) { return look(now, out); }
@@ -46,11 +41,11 @@ class SetAside {
  private:
   enum class Step : std::uint8_t { looking, describing, settling, comparing, clearing, copying, removing };
 
-  [[nodiscard]] ObjectKey original() const { return {order_.oid, strips_.back()}; }
+  [[nodiscard]] ObjectKey original() const { return keys_.back(); }
   [[nodiscard]] ObjectKey remains() const {
     return {order_.oid.remains(),
-            static_cast<std::uint8_t>(strips_.back() + (is_noted_ ? ObjectKey::max_earlier_versions : earlier_) *
-                                                           ObjectKey::strips_per_version)};
+            static_cast<std::uint8_t>(original().strip + (is_noted_ ? ObjectKey::max_earlier_versions : earlier_) *
+                                                             ObjectKey::strips_per_version)};
   }
   bool look(Time now, StoreEffects& out);
   bool next_strip(Time now, StoreEffects& out);
@@ -65,12 +60,12 @@ class SetAside {
   StoreCalls& to_;
   std::uint64_t ticket_;
   BufferPool& pool_;
-  std::vector<std::uint8_t> strips_;  // left to do; the last one is next
+  std::vector<ObjectKey> keys_;  // left to do; the last one is next
   Step step_ = Step::looking;
   std::uint8_t earlier_ = 0;  // so many later versions of the strip will be kept
   Version next_version_;      // the first of those
   bool drops_rest_ = false;
-  bool is_noted_ = false;  // a strip that is itself to be filled must not replace the remains that can fill it
+  bool is_noted_ = false;  // a copy that is itself to be filled must not replace the remains that can fill it
   StoreDone source_;
   std::optional<ObjectCopy> copy_;
   Status status_ = Status::ok;

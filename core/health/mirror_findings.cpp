@@ -98,7 +98,7 @@ void add_mirror_findings(const cluster::State& state, std::vector<Finding>& find
           {severity, code, "mirror " + cluster::in_quotes(entry.name) + " " + text, {}, {"mirror", entry.name}});
     };
     if (const cluster::Vdi* held = holds_mirror(state, mirror);
-        held && doubt_of(state, *held) == cluster::Doubt::older) {
+        held && !mirror.split() && doubt_of(state, *held) == cluster::Doubt::older) {
       add(Severity::error, "MIRROR_HELD",
           "is held: " + entry.error + ". Promote the secondary with --force and fail back, or copy the ranges that ");
       Finding& finding = findings.back();

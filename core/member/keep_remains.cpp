@@ -13,9 +13,11 @@ Copying::Next KeepRemains::start() {
   // An older copy is of a deleted VDI that had the same id.
   note.base = std::max(note.base, Version{Version::generation_of(vdi->created_index, 0), 0});
   const bool salvages = request_.asker == peer::Asker::salvage;
+  // No original goes in return, and the cluster log may need the reserve.
+  if (salvages && !context_.reserve.fits(limits::object_size)) return {Next::Kind::finished, Status::no_space};
   StoreCalls& from = salvages ? static_cast<StoreCalls&>(*context_.store.visitor()) : context_.store;
   work_.emplace(disks::SetAside::Order{request_.oid, std::move(note), salvages ? no_node : holder_tag(context_),
-                                       request_.version, request_.removes},
+                                       request_.version, request_.removes, salvages},
                 from, context_.store, id_, context_.pool);
   return work_->start(context_.now, context_.out->store) ? Next{Next::Kind::finished} : Next{};
 }

@@ -149,10 +149,10 @@ void Server::begin(std::uint64_t id, Served& served) {
     case Op::query:
       served.step = Step::look;
       served.strips = store.strips(r.oid);
-      if (r.oid.is_remains()) {  // a salvage may have added other strips: the next one after `strip` is wanted
-        std::erase_if(served.strips, [&](std::uint8_t strip) { return strip != 0 && strip <= r.strip; });
+      if (r.oid.is_remains()) {  // a node may have several: the first one from `strip` on is wanted
+        std::erase_if(served.strips, [&](std::uint8_t strip) { return strip < r.strip; });
         served.strips.resize(std::min<std::size_t>(served.strips.size(), 1));
-        served.request.strip = served.strips.empty() ? 0 : served.strips.front();
+        served.request.strip = served.strips.empty() ? r.strip : served.strips.front();
         return store.query(now, id, {r.oid, served.request.strip}, out);
       }
       if (served.strips.size() > 1) served.step = Step::look_at_strips;

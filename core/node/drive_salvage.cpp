@@ -81,7 +81,7 @@ std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
   const cluster::Member* self = state_.member(self_);
   for (const Oid oid : objects) {
     next_ = {oid.value + 1};
-    if (!may_fill(oid)) continue;
+    if (!may_fill(oid.original()) || (oid.is_remains() && drives_.visitor()->holds(oid.original()))) continue;
     if (!self || !is_in_pool(state_.pools.at(state_.find(oid.vid())->pool), *self)) {
       ++of_other_pools_;
       continue;
@@ -94,7 +94,8 @@ std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
     request.op = peer::ObjectRequest::Op::set_aside;
     request.vid = oid.vid();
     request.generation = state_.generation(oid.vid());
-    request.oid = next_ = oid;
+    request.oid = oid.original();
+    next_ = oid;
     request.note = note.encode();
     in_flight_ = true;
     return request;

@@ -7,9 +7,13 @@
 namespace sd::replication {
 namespace doubts {
 
+bool took_part(const Period& period, NodeId node) {
+  return member_set::contains(period.acting, node) && !member_set::contains(period.assumed, node);
+}
+
 // A replica that has set its copy aside no longer shows what it took.
 bool is_witness(const Period& period, const Answer& answer, Version winner) {
-  return member_set::contains(period.acting, answer.from) && !answer.is_blind(period) && !answer.only_remains &&
+  return took_part(period, answer.from) && !answer.is_blind(period) && !answer.only_remains &&
          (!answer.incomplete || (answer.interrupted && answer.version <= winner));
 }
 
@@ -51,8 +55,8 @@ AwaitedReplicas awaited_in(const Question& q, const std::vector<const Period*>& 
     if (answer != q.answers.end() && !answer->declared_lost &&
         (answer->is_blind(*periods.front()) || answer->incomplete))
       continue;
-    awaited.last.push_back(tag_of(node));
-    if (std::ranges::all_of(periods, [&](const Period* each) { return member_set::contains(each->acting, node); }))
+    if (took_part(*periods.back(), node)) awaited.last.push_back(tag_of(node));
+    if (std::ranges::all_of(periods, [&](const Period* each) { return took_part(*each, node); }))
       awaited.always.push_back(tag_of(node));
   }
   for (std::vector<NodeTag>* tags : {&awaited.always, &awaited.last})

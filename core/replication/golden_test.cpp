@@ -5,6 +5,9 @@
 //   given_up 10: a
 //   a 10.0/7                          an answer: log index . round / sequence; "nothing", "incomplete 10.0/3"
 //   a blind 20                        it has lost a disk, and cannot speak for the epochs up to that one
+//   a declared_lost 20                likewise, and an operator has declared that drive lost
+//   went_back a 20                    after its answer: it has lost writes of the epochs up to that one
+//   accepted 30                       an operator has accepted damage at that log index
 //   a strip 2 10.0/6 10.0/7           of a strip: what is settled, then what is pending
 //   damaged a ; bad_sources b ; self a ; code 2:1 ; places a b c ; created 20 ; patience over
 //   judge
@@ -110,8 +113,14 @@ class Interpreter {
       q_.created_index = std::stoull(words[1]);
     } else if (what == "patience") {
       q_.patience_over = words[1] == "over";
-    } else if (words[1] == "blind") {
-      q_.answers.push_back({node(what), {}, true, 0, {}, std::stoull(words[2])});
+    } else if (what == "accepted") {
+      q_.declared_at = std::stoull(words[1]);
+      for (Period& each : q_.periods) each.forced = each.log_index < q_.declared_at;
+    } else if (what == "went_back") {
+      std::ranges::find(q_.answers, node(words[1]), &Answer::from)->blind_through = std::stoull(words[2]);
+    } else if (words[1] == "blind" || words[1] == "declared_lost") {
+      Answer& answer = q_.answers.emplace_back(Answer{node(what), {}, true, 0, {}, std::stoull(words[2])});
+      answer.ruined = answer.declared_lost = words[1] == "declared_lost";
     } else if (words.size() > 2 && words[1] == "strip") {
       Answer& answer = q_.answers.emplace_back(Answer{node(what), version(words.back()), false, {}, {}});
       answer.strip = static_cast<std::uint8_t>(std::stoull(words[2]));
@@ -150,6 +159,11 @@ TEST(Verdict, PlantedBugsAreNoticed) {
   EXPECT_NE(says(SimBug::adopt_unwritten, lacked_outside), says(SimBug::count, lacked_outside));
   const std::vector<std::string> restarted = {"periods 10: a b ; 20: b", "restarted 10: b", "b 10.0/5", "judge"};
   EXPECT_NE(says(SimBug::forget_incarnation, restarted), says(SimBug::count, restarted));
+  const std::vector<std::string> gone_back = {"code 2:1",           "periods 10: a b c ; 20: a b c",
+                                              "accepted 20",        "a strip 1 10.0/9",
+                                              "b strip 2 10.0/6",   "went_back b 10",
+                                              "c declared_lost 10", "judge"};
+  EXPECT_NE(says(SimBug::outdated_strip_is_awaited, gone_back), says(SimBug::count, gone_back));
 }
 #endif
 

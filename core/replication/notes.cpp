@@ -1,5 +1,6 @@
 #include "core/replication/notes.hpp"
 
+#include <algorithm>
 #include <cstring>
 
 #include "core/base/sim_bug.hpp"
@@ -38,6 +39,10 @@ bool is_recorded(Context& context, const Object& object, NoteChange& change) {
 const LossNote& of(const Object& object) {
   static const LossNote none;
   return object.note ? *object.note : none;
+}
+
+bool is_changing(const Context& context, const Object& object) {
+  return std::ranges::any_of(object.writes, [&](std::uint64_t id) { return context.ops.find(id)->change != nullptr; });
 }
 
 void set(Object& object, const LossNote& note) {

@@ -12,6 +12,8 @@ namespace sd::replication::notes {
 
 // An empty one if it has none.
 const LossNote& of(const Object& object);
+// The note changes when a write is sent. What was derived from the old one, such as a map of blocks, ends only with it.
+bool is_changing(const Context& context, const Object& object);
 void set(Object& object, const LossNote& note);
 // The blocks of the data object that lie within the VDI.
 Blocks blocks_in_vdi(const Context& context, std::uint32_t index);

@@ -109,9 +109,10 @@ struct Object {
 inline bool is_whole_zero(const Op& op) {
   return op.kind == Op::Kind::zero && (op.length == limits::object_size || op.length == 0);
 }
-// A map of blocks depends on every write.
+// A map of blocks depends on every write, and every read depends on the note.
 inline bool overlap(const Op& read, const Op& write) {
-  return read.blocks || (write.offset < read.offset + read.length && read.offset < write.offset + write.length);
+  return read.blocks || write.change ||
+         (write.offset < read.offset + read.length && read.offset < write.offset + write.length);
 }
 
 // What reads and writes under way may ask of whoever decides when operations begin.

@@ -186,6 +186,7 @@ void ObjectLog::pump_ready(Object& object) {
       continue;
     }
     if (op.kind == Op::Kind::peer) {
+      if (notes::is_changing(context_, object)) return;
       object.waiting.pop_front();
       context_.finish(id, Status::ok);
       continue;

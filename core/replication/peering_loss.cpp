@@ -39,16 +39,19 @@ Blocks Peering::own_blocks() const {
   return object_.oid.is_data() ? notes::blocks_in_vdi(context_, object_.oid.index()) : ~Blocks{};
 }
 
-// A note has room for one loss. An earlier one can still be filled if nothing was overwritten in between.
+// An earlier loss can still be filled, and a copy must be a witness of both to end them.
 void Peering::doubt_winner(const Question& asked) {
   const std::uint64_t since = context_.state.declared_at;
   if (std::exchange(is_note_new_, true) && note_.since == since) return;
   const Blocks all = own_blocks();
   AwaitedReplicas awaited = without_missing_drives(context_.state, asked, awaited_for_winner(asked, winner_));
-  if (object_.oid.is_data() && note_.fillable == all) {
+  if (object_.oid.is_data() && note_.fillable.any()) {
     std::erase_if(awaited.always, [&](NodeTag tag) { return std::ranges::count(note_.awaited.always, tag) == 0; });
+    if (const Blocks written = all & ~note_.fillable; written.any() && !SD_BUG(first_loss_fills_second))
+      note_.rewritten = {winner_, note_.rewritten.blocks | written};
   } else {
     note_.base = winner_;
+    note_.rewritten = note_.filled = {};
   }
   note_.awaited = std::move(awaited);
   note_.since = since;

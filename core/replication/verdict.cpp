@@ -90,17 +90,26 @@ bool never_acknowledged(const Question& q, Version version) {
   return lacking;
 }
 
+// The replica has lost writes, which an operator accepts, and is left with an outdated strip.
+bool has_gone_back(const Period& period, const Question& q, const Answer& answer) {
+  return q.declared_at != 0 && period.forced && !answer.incomplete && answer.is_blind(period) &&
+         !SD_BUG(outdated_strip_is_awaited) && std::ranges::any_of(q.answers, [&](const Answer& other) {
+           return !other.incomplete && other.version > answer.version;
+         });
+}
+
 // Too few are left for the object to be made of what they held.
 bool too_many_given_up(const Period& period, const Question& q) {
   const auto is_lost = [&](const Answer& answer) {
-    return (answer.declared_lost ? answer.is_blind(period) : period.forced && answer.ruined) &&
-           contains(period.acting, answer.from);
+    const bool is_gone = answer.declared_lost ? answer.is_blind(period) : period.forced && answer.ruined;
+    return (is_gone || has_gone_back(period, q, answer)) && contains(period.acting, answer.from);
   };
   if (over_before_the_disk(q, static_cast<std::size_t>(&period - q.periods.data()))) return false;
   if (period.given_up.empty() && std::ranges::none_of(q.answers, is_lost)) return false;
   std::size_t left = period.acting.size() - period.given_up.size();
   for (const Answer& answer : q.answers)
-    if (may_be_excluded(answer) && contains(period.acting, answer.from) && !contains(period.given_up, answer.from))
+    if ((may_be_excluded(answer) || has_gone_back(period, q, answer)) && contains(period.acting, answer.from) &&
+        !contains(period.given_up, answer.from))
       --left;
   return left < q.redundancy.data;
 }
@@ -284,6 +293,7 @@ std::vector<Period> periods_of(const cluster::State& state, const cluster::PoolP
     for (const NodeId member : period.acting) {
       const auto* m = state.member(member);
       if (!m || m->incarnation != past.incarnation(member)) period.restarted.push_back(member);
+      if (past.incarnation(member) == cluster::RingMember::assumed) period.assumed.push_back(member);
       if (past.given_up(member)) period.given_up.push_back(member);
     }
   }

@@ -41,6 +41,7 @@ struct Period {
   ActingSet restarted;          // of those: began a new incarnation since
   ActingSet given_up;           // of those: nobody is to wait for what they alone may hold
   bool forced = false;          // an operator accepts what damaged copies have lost of it
+  ActingSet assumed = {};       // of `acting`: they may not have taken part, so their copies prove nothing
 };
 
 // From the oldest such epoch to the current one.

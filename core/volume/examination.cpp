@@ -172,8 +172,8 @@ bool Examination::fill() {
   Blocks to_zero;
   for (const auto& [number, block] : salvaged_) {
     const bool is_unreadable = note_.unreadable[number];  // it is a hole
-    if (is_unreadable ? !block.data.empty() : block.version != note_.base)
-      (block.data.empty() ? to_zero : with_data).set(number);
+    const bool is_in_place = block.version == (block.certain ? note_.base : note_.version_of(number));
+    if (is_unreadable ? !block.data.empty() : !is_in_place) (block.data.empty() ? to_zero : with_data).set(number);
   }
   if (with_data.any()) return fill_run(first_run(with_data, 0, blocks_per_piece), true);
   if (to_zero.any()) return fill_run(first_run(to_zero, 0, parts_.context.code ? blocks_per_piece : UINT32_MAX), false);
@@ -205,6 +205,9 @@ bool Examination::fill_run(BlockRun run, bool writes) {
     next.older[number] = next.fillable[number] = !block.certain;
     next.pinned[number] = block.pinned;
     if (!run.empty()) next.damaged.reset(number);
+    if (block.certain || block.version < next.filled.version) continue;
+    if (block.version > next.filled.version) next.filled = {block.version, {}};
+    next.filled.blocks.set(number);
   }
   if (run.empty()) next.filled_from = remains_hash_;
   filling_ = run.empty() ? ~Blocks{} : run.blocks();

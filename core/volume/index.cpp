@@ -262,6 +262,16 @@ void Index::remove(std::uint32_t index) {
   begin_drop(index, {Drop::Of::empty, 0, ObjectMap::tombstone_of(context_.vid)});
 }
 
+// A trim may have cleared some of the missing pieces, which only this entry can say.
+void Index::take_back(std::uint32_t index) {
+  const Pieces missing = map_.object(index).missing;
+  const Pieces inherited = missing == 0 ? 0 : pieces_touched(0, ancestors_.shared(index, source(index)));
+  if ((inherited & ~missing) != 0) return;
+  const bool hides_ancestors = missing == 0 && ancestors_.any();
+  begin_drop(index,
+             {Drop::Of::unwritten, 0, hides_ancestors ? ObjectMap::tombstone_of(context_.vid) : ObjectMap::Object{}});
+}
+
 void Index::amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker) {
   begin_drop(index, {Drop::Of::amended, asker, ObjectMap::object_of(entry, context_.vid)});
 }
@@ -272,7 +282,7 @@ void Index::begin_drop(std::uint32_t index, const Drop& drop) {
   if (drop.of < Drop::Of::shared && !objects_.forget(Oid::data(context_.vid, index)))
     return end_drop(index, drop, Status::busy);
   dropping_.emplace(index, drop);
-  has_tombstones_ |= drop.of != Drop::Of::unused;
+  has_tombstones_ |= drop.of != Drop::Of::unused && drop.after != ObjectMap::Object{};
   write_to_index(index, drop.after, Op::Cause::Purpose::drop_entry);
 }
 
@@ -301,6 +311,7 @@ void Index::end_drop(std::uint32_t index, const Drop& drop, Status status) {
     case Drop::Of::lost:
     case Drop::Of::unused: waiters_.dropped(drop.asker, status); break;
     case Drop::Of::empty: waiters_.removed(index, status); break;
+    case Drop::Of::unwritten: break;
     case Drop::Of::shared: context_.finish(drop.asker, status); break;
     case Drop::Of::amended: waiters_.amended(drop.asker, status); break;
   }

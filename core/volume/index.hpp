@@ -105,6 +105,8 @@ class Index final : private CopyUps::Host {
   }
   // Likewise for an empty object, whose entry becomes a tombstone; then Waiters::removed.
   void remove(std::uint32_t index);
+  // Likewise for an object that was never written. The entry becomes what it was before it named the object.
+  void take_back(std::uint32_t index);
   // Replaces the entry, and leaves the replicas alone; then Waiters::amended.
   void amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker);
   // Operations of the index have ended.
@@ -123,11 +125,12 @@ class Index final : private CopyUps::Host {
  private:
   struct Drop {
     enum class Of : std::uint8_t {
-      unused,   // an object of a deleted snapshot, for request `asker`
-      lost,     // see lose()
-      empty,    // see remove()
-      shared,   // an ancestor's object, which operation `asker` trims whole: there is only the entry to write
-      amended,  // see amend()
+      unused,     // an object of a deleted snapshot, for request `asker`
+      lost,       // see lose()
+      empty,      // see remove()
+      unwritten,  // see take_back()
+      shared,     // an ancestor's object, which operation `asker` trims whole: there is only the entry to write
+      amended,    // see amend()
     } of{};
     std::uint64_t asker = 0;
     ObjectMap::Object after{};          // the new entry

@@ -10,7 +10,7 @@ const LossNote* LossView::note_or_wait(std::uint32_t index, std::uint64_t id) {
   const cluster::LossRecord* record = context_.recorder.record();
   if (!record || !record->ranges.all().covers(index)) return &no_note_;
   replication::Object& object = objects_.get(Oid::data(context_.vid, index));
-  if (object.ready) return &replication::notes::of(object);
+  if (object.ready && !replication::notes::is_changing(context_, object)) return &replication::notes::of(object);
   replication::Op peer;
   peer.kind = replication::Op::Kind::peer;
   peer.cause = {.purpose = replication::Op::Cause::Purpose::note, .io = id, .entry = index};

@@ -42,7 +42,7 @@ void RemainsReader::repeat() {
       request.note = note_.encode();
       request.removes = true;
     } else if (step_ == Step::querying) {
-      request.strip = last_strips_.contains(node) ? last_strips_.at(node) : 0;
+      request.strip = next_strips_.contains(node) ? next_strips_.at(node) : 0;
     } else {
       const Remains& remains = *current_of(node);
       request.op = step_ == Step::listing ? RequestOp::fetch_info : RequestOp::fetch;
@@ -59,7 +59,7 @@ bool RemainsReader::on_reply(NodeId from, const peer::ObjectReply& reply) {
   if (reply.generation != context_.generation || reply.status == Status::busy) return false;  // retried
   if (!take(from, reply)) {
     failed_ = true;
-    last_strips_.erase(from);
+    next_strips_.erase(from);
     std::erase_if(remains_, [&](const Remains& each) { return each.node == from; });
   }
   ActingSet& waiting_for = context_.ops.find(op_)->waiting_for;
@@ -73,17 +73,13 @@ bool RemainsReader::take(NodeId from, const peer::ObjectReply& reply) {
   if (step_ == Step::querying) {
     const Redundancy redundancy = context_.redundancy(oid_);
     const auto strip = static_cast<std::uint8_t>(reply.strip % ObjectKey::strips_per_version);
-    const bool fits = redundancy.coded() ? strip >= 1 && strip <= redundancy.size() : reply.strip == 0;
-    const bool is_further = fits && reply.exists && reply.strip > last_strips_[from];
-    if (redundancy.coded() && !is_further) {
-      last_strips_.erase(from);
+    const bool fits = redundancy.coded() ? strip >= 1 && strip <= redundancy.size() : strip == 0;
+    if (!reply.exists || reply.strip < next_strips_[from] || reply.strip == UINT8_MAX) {
+      next_strips_.erase(from);
       return true;
     }
-    if (is_further)
-      last_strips_[from] = reply.strip;
-    else
-      last_strips_.erase(from);
-    if (reply.exists && !reply.incomplete && fits && reply.version >= note_.base)
+    next_strips_[from] = reply.strip + 1;
+    if (!reply.incomplete && fits && reply.version >= note_.base)
       remains_.push_back({from, strip, reply.version, reply.base, RemainsNote::decode(reply.note), {}, reply.strip});
     return true;
   }
@@ -107,9 +103,9 @@ bool RemainsReader::next_step() {
     ask(nodes_);
     return false;
   }
-  if (step_ == Step::querying && !last_strips_.empty()) {
+  if (step_ == Step::querying && !next_strips_.empty()) {
     ActingSet nodes;
-    for (const auto& [node, strip] : last_strips_) nodes.push_back(node);
+    for (const auto& [node, strip] : next_strips_) nodes.push_back(node);
     ask(std::move(nodes));
     return false;
   }

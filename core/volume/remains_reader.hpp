@@ -51,7 +51,7 @@ class RemainsReader {
   std::uint64_t op_ = 0;
   std::uint32_t chunk_ = 0;                     // that is being fetched
   std::size_t lane_ = 0;                        // of each node's remains, this one is being read
-  std::map<NodeId, std::uint8_t> last_strips_;  // of the nodes that may have a further strip
+  std::map<NodeId, std::uint8_t> next_strips_;  // of the nodes that may have further remains
   std::vector<Remains> remains_;
   std::uint64_t hash_ = 0;
   bool failed_ = false;

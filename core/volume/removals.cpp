@@ -63,12 +63,25 @@ void Removals::on_found_empty(std::uint32_t index) {
   if (!older_.contains(index) && !due_.contains(index) && !attempts_.contains(index)) note(index);
 }
 
-// A conversion deletes the old entry with all its objects.
 bool Removals::pending() const {
-  if (recent_.empty() && older_.empty() && due_.empty() && attempts_.empty()) return false;
+  return !(recent_.empty() && older_.empty() && due_.empty() && attempts_.empty()) && may_remove();
+}
+
+// A conversion deletes the old entry with all its objects.
+bool Removals::may_remove() const {
   const cluster::Vdi* vdi = context_.state.find(context_.vid);
   return context_.state.level >= trim_level && vdi && vdi->successor == 0 && vdi->predecessor == 0 &&
          objects_.first_round() < rounds_for_removals;
+}
+
+void Removals::take_back_entries() {
+  for (const std::uint32_t index : std::exchange(refused_, {})) {
+    const replication::Object* object = idle_object(index);
+    if (object && object->version == Version{} && !attempts_.contains(index) && context_.serving && may_remove() &&
+        context_.state.level >= disasters_level && index_.map().loaded(ObjectMap::page_of(index)) &&
+        index_.has_own(index) && !index_.entry(index).doubted)
+      index_.take_back(index);
+  }
 }
 
 void Removals::allow() {
@@ -254,6 +267,7 @@ void Removals::clear() {
   recent_ = older_ = due_ = {};
   attempts_.clear();
   answered_.clear();
+  refused_.clear();
 }
 
 }  // namespace sd::volume_detail

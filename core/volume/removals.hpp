@@ -42,6 +42,9 @@ class Removals {
   void note(std::uint32_t index);
   // Peering or a scan has found it empty. That may happen often, and so does not prolong the delay.
   void on_found_empty(std::uint32_t index);
+  // A write has failed for lack of space. If it was the first, the index names an object that no replica has, and a
+  // disaster would count that as lost.
+  void on_refused(std::uint32_t index) { refused_.push_back(index); }
   // There are candidates, and neither the format level nor a conversion rules out their removal.
   bool pending() const;
   // An attempt would fail if this object left the owner's table.
@@ -50,6 +53,7 @@ class Removals {
   void allow();
   // Call after each input, when no caller holds a reference to an object: this may forget objects.
   void advance() {
+    if (!refused_.empty()) take_back_entries();
     if (!answered_.empty() || !due_.empty()) run();
   }
 
@@ -72,6 +76,8 @@ class Removals {
     std::vector<Origin> writers;         // for each gateway, its newest write that the object has recorded
   };
 
+  [[nodiscard]] bool may_remove() const;
+  void take_back_entries();
   void run();
   void begin(std::uint32_t index);
   Outcome next_stage(std::uint32_t index, Attempt& attempt);
@@ -93,6 +99,7 @@ class Removals {
   Time allowed_until_ = 0;
   std::map<std::uint32_t, Attempt> attempts_;
   std::vector<std::uint32_t> answered_;  // attempts whose stage has ended
+  std::vector<std::uint32_t> refused_;   // in this input
 };
 
 }  // namespace sd::volume_detail

@@ -70,14 +70,16 @@ std::optional<SalvagedBlock> Salvage::block(std::uint32_t number) const {
   }
   std::optional<SalvagedBlock> best;
   const auto offer = [&](std::optional<SalvagedBlock> found) {
-    if (found && (!best || std::tie(found->version, found->certain) > std::tie(best->version, best->certain)))
+    if (!found || found->version < note_.version_of(number)) return;
+    if (!best || std::tie(found->version, found->certain) > std::tie(best->version, best->certain))
       best = std::move(found);
   };
   for (const Remains& each : remains_) {
     const LossNote& own = each.note.own;
     if (each.strip != strip || each.version < note_.base || own.unreadable[number]) continue;
     if (std::optional<Slice> data = salvaging::stored_block(each, in_strip))
-      offer(SalvagedBlock{*data, each.version, is_latest(each.version) && !own.older[number], own.pinned[number]});
+      offer(SalvagedBlock{*data, own.fillable[number] ? own.version_of(number) : each.version,
+                          is_latest(each.version) && !own.older[number], own.pinned[number]});
   }
   for (const Version version : versions_)
     if (!best || (!best->certain && version > best->version)) offer(decode(number, strip, in_strip, version));
@@ -93,16 +95,20 @@ std::optional<SalvagedBlock> Salvage::decode(std::uint32_t number, std::uint8_t 
   std::vector<std::uint8_t> strips;
   std::vector<Slice> blocks;
   bool is_older = false;
+  std::optional<Version> unwritten_at = Version{};  // if every strip awaits the block from an earlier loss
   for (const Remains& each : remains_) {
     const std::optional<Slice> data = salvaging::stored_block(each, in_strip);
     if (strips.size() == needed || each.strip == strip || !data || !salvaging::was_the_same(each, in_strip, version) ||
         std::ranges::count(strips, each.strip) > 0)
       continue;
-    if (each.note.own.unreadable[number]) return {};
+    const LossNote& own = each.note.own;
+    if (own.unreadable[number]) return {};
     strips.push_back(each.strip);
     blocks.push_back(data->empty() ? pool_.zeros(limits::block_size) : *data);
-    is_older = is_older || each.note.own.older[number];
-    found.pinned = found.pinned || each.note.own.pinned[number];
+    is_older = is_older || own.older[number];
+    found.pinned = found.pinned || own.pinned[number];
+    if (!own.fillable[number]) unwritten_at.reset();
+    if (unwritten_at) unwritten_at = std::max(*unwritten_at, own.version_of(number));
     if (each.strip > needed) found.version = std::max(found.version, each.version);
   }
   if (strips.size() < needed) return {};
@@ -112,6 +118,7 @@ std::optional<SalvagedBlock> Salvage::decode(std::uint32_t number, std::uint8_t 
   found.data = pool_.allocate(limits::block_size);
   ec::restore(*code_, strips, sources, strip, limits::block_size, found.data.mutable_data());
   found.certain = is_latest(found.version) && !is_older;
+  found.version = unwritten_at.value_or(found.version);
   return found;
 }
 

@@ -32,8 +32,8 @@ struct Remains {
 };
 
 struct SalvagedBlock {
-  Slice data = {};  // empty: a hole
-  Version version;
+  Slice data = {};       // empty: a hole
+  Version version;       // it has the writes up to this one
   bool certain = false;  // it has every flushed write
   bool pinned = false;   // see LossNote
 };
@@ -43,7 +43,7 @@ class Salvage {
   // `code`: null for copies. All arguments must outlive it.
   Salvage(const LossNote& note, std::span<const Remains> remains, const ec::Codec* code, BufferPool& pool);
 
-  // The best contents that the remains have for this block of the object. They are no older than the note's base.
+  // The best contents that the remains have for this block of the object. They are no older than its present ones.
   [[nodiscard]] std::optional<SalvagedBlock> block(std::uint32_t number) const;
 
  private:

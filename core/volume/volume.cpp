@@ -506,6 +506,8 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   // An empty object that was kept for what it shares may have been filled with nothing.
   const bool filled = (op.kind == Op::Kind::fill || op.kind == Op::Kind::adopt) && index_.has_own(cause.entry);
   if ((op.kind == Op::Kind::zero && op.object) || filled) removals_.note(cause.entry);
+  if (status == Status::no_space && is_own && cause.purpose == Op::Cause::Purpose::client)
+    removals_.on_refused(cause.entry);
   context_.ops.erase(id);
   switch (cause.purpose) {
     case Op::Cause::Purpose::own_blocks: shared_reads_.on_own_blocks(cause.entry, status, payload); return;

@@ -166,8 +166,14 @@ void Hardware::take_back(MachineId node) {
 }
 
 void Hardware::on_salvaged(Drive drive) {
+  stage_.trace("operator", "is done with " + NodeMachine::drive_path(drive.first, drive.second));
   salvaged_.insert(drive);
   has_lost_a_witness = true;
+}
+
+void Hardware::discard(Drive drive) {
+  on_salvaged(drive);
+  assess();
 }
 
 void Hardware::on_exit(MachineId node) {

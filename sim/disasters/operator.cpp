@@ -150,9 +150,13 @@ bool Operator::replace_log() {
   });
   if (2 * votes > std::ssize(before.voters) || !order("replaces the log at " + newest.name(), force, &newest))
     return false;
-  if (stage_.until(
-          [&] { return newest.running() && status_of(newest).group != before.group && newest.standing().serving; },
-          seconds(20)))
+  const auto serves = [&] {
+    return newest.running() && status_of(newest).group != before.group && newest.standing().serving;
+  };
+  // The new log needs space, and the finding says to free some.
+  if (!stage_.until(serves, seconds(10)) && std::ranges::count(findings(), "DISK_FULL", &client::Finding::code) > 0)
+    hardware_.free_space();
+  if (stage_.until(serves, seconds(10)))
     site.founded_at = before.last_index + cluster::LogEnd::index_jump / 2;
   else
     stage_.fail("the founder does not serve" + site.world.troubles(), Violation::Class::liveness);
@@ -163,7 +167,7 @@ bool Operator::salvage(NodeMachine& host, Drive drive) {
   const cluster::State& state = stage_.main().state();
   if (!DriveSalvage::objection(state).empty()) {
     if (state.epochs.size() > 1 || !hardware_.is_dead(drive.first)) return false;
-    return hardware_.on_salvaged(drive), true;  // nothing is lost
+    return hardware_.discard(drive), true;  // nothing is lost
   }
   const std::string path = NodeMachine::drive_path(drive.first, drive.second);
   if (!order("salvages " + path + " at " + host.name(),

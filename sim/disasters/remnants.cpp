@@ -118,6 +118,8 @@ bool Remnants::is_intact(const cluster::Vdi& entry, Oid oid, const Copies& copie
 void Remnants::assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away) {
   Copies copies;
   for (const auto& machine : stage_.main().world.nodes) add_copies(*machine, copies);
+  for (const auto& [node, number] : destroyed)
+    stage_.trace("checker", NodeMachine::drive_path(node, number) + " is destroyed");
   std::set<Drive> absent = destroyed;
   absent.insert(away.begin(), away.end());
   for (Image& image : images_) {

@@ -29,6 +29,12 @@ void Datacenter::send(const NodeMachine& machine, const client::SdRequest& reque
 
 Stage::Stage(std::uint64_t seed, const Words& words, TraceSink* trace_sink)
     : Scheduler(trace_sink), decisions(seed), plan(draw_plan(decisions, words)) {
+  add_sites();
+}
+
+Stage::Stage(Plan given) : Scheduler(nullptr), decisions(1), plan(std::move(given)) { add_sites(); }
+
+void Stage::add_sites() {
   sites.emplace_back(*this, decisions.bits(Site::node_seed), plan.cluster);
   if (plan.mirror) {
     Config second;

@@ -39,6 +39,7 @@ inline NodeStatus status_of(const NodeMachine& machine) { return machine.node()-
 class Stage : public Scheduler {
  public:
   Stage(std::uint64_t seed, const Words& words, TraceSink* trace_sink);
+  explicit Stage(Plan given);
 
   std::uint32_t below(std::size_t bound) { return static_cast<std::uint32_t>(decisions.choose(Site::operate, bound)); }
   bool one_in(std::uint32_t odds) { return below(odds) == 0; }
@@ -63,6 +64,8 @@ class Stage : public Scheduler {
   std::deque<Datacenter> sites;
 
  private:
+  void add_sites();
+
   std::vector<World*> worlds_;
 };
 

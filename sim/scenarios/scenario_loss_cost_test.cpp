@@ -30,7 +30,7 @@ Cost cost_of_losing_some_of(std::uint32_t objects) {
               .vnodes = 1024,
               .tune = [](Config& config) {
                 config.crowds_drives = false;
-                config.check_every = 100'000;  // a check visits every object
+                config.measures = true;
                 config.disk.capacity = 1ULL << 42;
               }});
   const std::uint32_t lost = s.holds_index(0) ? 1 : 0, kept = 1 - lost;

@@ -5,6 +5,7 @@ namespace sd::store_detail {
 namespace {
 constexpr std::size_t upkeep_lookups = 4096, upkeep_loads = 16;  // of one batch
 constexpr std::size_t compactions_per_checkpoint = 512;
+constexpr std::size_t lookups_per_checkpoint = 8192;  // for those; the next search continues where this one ends
 constexpr Time upkeep_pause = milliseconds(1);
 }  // namespace
 
@@ -17,7 +18,7 @@ void ExtentUpkeep::start_audit() {
 
 void ExtentUpkeep::start_compaction() {
   to_compact_ = metadata_.crowded() ? compactions_per_checkpoint : 0;
-  wrapped_ = false;
+  to_look_at_ = std::min(lookups_per_checkpoint, 2 * cache_.entries().size());
   resume_at_ = context_.now + upkeep_pause;
 }
 
@@ -53,10 +54,12 @@ bool ExtentUpkeep::tick() {
   resume_at_ = context_.now + upkeep_pause;
   const auto& entries = cache_.entries();
   for (std::size_t lookups = 0, loads = 0;; ++lookups) {
+    if (to_look_at_ == 0) to_compact_ = 0;
     if (lookups == upkeep_lookups || loads == upkeep_loads || (!auditing_ && to_compact_ == 0)) return false;
     const auto next = last_ ? entries.upper_bound(*last_) : entries.begin();
     if (next == entries.end()) break;
     last_ = next->first;
+    to_look_at_ -= std::min<std::size_t>(to_look_at_, 1);
     if (!auditing_ && !is_worth_compacting(next->second)) continue;
     ++loads;
     Object& o = cache_.activate(*last_, *cache_.find(*last_));
@@ -68,7 +71,7 @@ bool ExtentUpkeep::tick() {
   }
   if (!loading_.empty()) return false;
   last_.reset();
-  if (std::exchange(wrapped_, true)) to_compact_ = 0;
+  if (entries.empty()) to_compact_ = 0;
   if (!std::exchange(auditing_, false)) return false;
   area_.ledger.end_audit();
   area_.root.audit = false;

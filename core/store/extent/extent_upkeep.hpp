@@ -35,7 +35,7 @@ class ExtentUpkeep {
   const ExtentBudget& budget_;
   bool auditing_ = false;
   std::size_t to_compact_ = 0;
-  bool wrapped_ = false;           // since start_compaction
+  std::size_t to_look_at_ = 0;     // for those
   std::optional<ObjectKey> last_;  // that was looked at
   Time resume_at_ = 0;
   std::vector<std::uint32_t> loading_;  // by Object::id

@@ -1,10 +1,11 @@
 """What a disaster has cost is listed, and ends as "Get it back" and "Accept the rest" in docs/disasters.md say."""
 import json
 import shutil
+import subprocess
 
 import nbd
 
-from local_cluster import LIGHT, Node, wait_until
+from local_cluster import BINARIES, LIGHT, Node, wait_until
 from ports import HOST
 
 OBJECTS, OBJECT, BLOCK = 24, 4 << 20, 4096
@@ -60,10 +61,12 @@ def declare(node, *lost):
     return json.loads(results[-1].stdout)
 
 
-def lose_only_copies(cluster):
+def lose_only_copies(cluster, back_up_to=None):
     first, *_, lost = cluster.start(4, *LIGHT)
     first.dog("vdi", "create", "vm", OBJECTS * OBJECT, "-c", 1)
     fill(first, "vm", b"a")
+    if back_up_to:
+        first.dog("cluster", "snapshot", "save", back_up_to, "-s", "before")
     lost.kill()
     wait_until("the failure", lambda: "DATA_UNAVAILABLE" in codes(first))
     preview, = declare(first, lost)["affected"]
@@ -132,7 +135,7 @@ def test_zeros_that_a_lost_index_knew_of_are_not_silently_replaced(cluster):
     assert wrong and wrong <= listed(survivor, "vm", "older") | listed(survivor, "vm", "unreadable")
 
 
-def test_a_mirror_keeps_the_newer_data_until_the_loss_is_acknowledged(cluster):
+def lose_what_a_mirror_has(cluster):
     east, lost, away = cluster.start(3, *LIGHT)
     west = Node(cluster.directory / "west", cluster.ports[10], cluster.ports[20], list(LIGHT))
     cluster.nodes.append(west)
@@ -155,7 +158,36 @@ def test_a_mirror_keeps_the_newer_data_until_the_loss_is_acknowledged(cluster):
     assert "MIRROR_HELD" in codes(east)
     assert east.run_dog("-t", 3, "mirror", "sync", "m").returncode != 0
     assert first_blocks(west, "vm") == [b"b"] * OBJECTS
+    return east, west
 
+
+def test_a_mirror_keeps_the_newer_data_until_the_loss_is_acknowledged(cluster):
+    east, west = lose_what_a_mirror_has(cluster)
     east.dog("vdi", "loss", "--acknowledge", "--all", "--yes")
     wait_until("a transfer", lambda: east.run_dog("mirror", "sync", "m").returncode == 0)
     wait_until("equal data", lambda: first_blocks(west, "vm") == first_blocks(east, "vm"))
+
+
+def test_promoting_the_secondary_and_failing_back_brings_the_newer_data_back(cluster):
+    east, west = lose_what_a_mirror_has(cluster)
+    west.dog("mirror", "promote", "m", "--force")
+    wait_until("the split brain", lambda: "MIRROR_SPLIT_BRAIN" in codes(east))
+    east.dog("mirror", "failback", "m")
+    west.dog("mirror", "set", "m", "--no-tls", "--to", address(east))
+    wait_until("a transfer", lambda: west.run_dog("mirror", "sync", "m").returncode == 0)
+    east.dog("vdi", "loss", "--acknowledge", "--all", "--yes")
+    assert "DATA_LOST" not in codes(east)
+    assert first_blocks(west, "vm") == first_blocks(east, "vm") == [b"b"] * OBJECTS
+
+
+def test_ranges_that_are_copied_from_a_backup_leave_the_record(cluster):
+    first, _, failing = lose_only_copies(cluster, back_up_to=cluster.directory / "backup")
+    first.dog("cluster", "snapshot", "load", cluster.directory / "backup", "vm", "--prefix", "old-")
+    dog = [BINARIES / "dog", "-a", HOST, "-p", str(first.port), "vdi"]
+    for each in first.dog("vdi", "loss", "vm")["ranges"]:
+        offset, length = str(each["offset"]), str(each["length"])
+        data = subprocess.run([*dog, "read", "old-vm", offset, length], capture_output=True, check=True).stdout
+        subprocess.run([*dog, "write", "vm", offset], input=data, capture_output=True, check=True)
+    assert failing and first_blocks(first, "vm") == [b"a"] * OBJECTS
+    wait_until("the end of the loss", lambda: not first.dog("vdi", "loss", "vm")["ranges"])
+    wait_until("the check", lambda: "DATA_LOST" not in codes(first))

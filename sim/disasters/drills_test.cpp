@@ -1,0 +1,301 @@
+// Sequences of disasters and remedies that random runs meet too rarely.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "core/compat/frames.hpp"
+#include "core/node/node_invariants.hpp"
+#include "sim/disasters/reader.hpp"
+#include "sim/operators/admin.hpp"
+#include "sim/with_bug_test.hpp"
+
+namespace sd::sim::disasters {
+namespace drills_test {
+
+using Nodes = std::vector<MachineId>;
+
+struct Layout {
+  std::uint32_t nodes = 5, gateways = 0, copies = 2, data_strips = 1, objects = 24;
+};
+
+Plan plan_for(const Layout& layout) {
+  Decisions decisions(1);
+  Plan plan = draw_plan(decisions, {"drives=0", "directories=0", "extents=0", "shards=0"});
+  plan.objects = layout.objects;
+  plan.cluster.zones = plan.cluster.nodes = layout.nodes;
+  plan.cluster.gateways = layout.gateways;
+  plan.cluster.copies = layout.copies;
+  plan.cluster.data_strips = layout.data_strips;
+  return plan;
+}
+
+// One VDI. The first thing that goes wrong is kept for `result`.
+class Drill {
+ public:
+  explicit Drill(const Layout& layout)
+      : stage_(plan_for(layout)), image_{"a", std::vector<Cell>(std::size_t{layout.objects} * cells_per_object)} {
+    world().begin(true);
+    stage_.await([&] { return world().admin->done() && world().clean() ? "" : "the cluster does not start"; });
+    for (const auto& machine : world().nodes) ids_.push_back(machine->standing().id);
+    stage_.await([&] {
+      const std::size_t voters = status_of(node(0)).voters.size();
+      return voters == std::min(layout.nodes, 5U) ? "" : "too few voters";
+    });
+    set_grace(600'000);
+    insist(client::VdiCreate{image_.name, std::uint64_t{layout.objects} * limits::object_size});
+  }
+
+  void set_grace(std::uint32_t ms) { stage_.main().serving().front()->order(cluster::SetGrace{ms}); }
+
+  // Each of these used_blocks, in every object, with a flush.
+  void write(std::initializer_list<std::size_t> blocks, std::uint32_t objects = UINT32_MAX) {
+    for (std::size_t object = 0; object < std::min(objects, stage_.plan.objects); ++object)
+      for (const std::size_t block : blocks) {
+        const std::size_t first = object * cells_per_object + 2 * block;
+        std::string data;
+        for (Cell& cell : std::span(image_.cells).subspan(first, 2)) {
+          data += bytes_of(cell.history.emplace_back(++last_stamp_));
+          cell.on_flushed(0);
+        }
+        insist(client::VdiWrite{image_.name, offset_of(first), true, {}}, data);
+      }
+  }
+
+  // The first block of every object but the first. Some of the writes must be refused.
+  void write_in_vain() {
+    std::uint32_t refused = 0;
+    for (std::size_t first = cells_per_object; first < image_.cells.size(); first += cells_per_object) {
+      const std::string data = bytes_of(image_.cells[first].history.emplace_back(++last_stamp_));
+      const std::string write =
+          client::encode_request({.tagged = true}, client::VdiWrite{image_.name, offset_of(first), true, {}}, data);
+      refused += error_of(stage_.call(stage_.main(), *stage_.main().serving().front(), write)).empty() ? 0 : 1;
+    }
+    if (refused == 0) stage_.fail("no write is refused");
+  }
+
+  void fill_drive(MachineId machine) {
+    node(machine).disk.config.capacity = node(machine).disk.used() + (512U << 10);
+    node(machine).tell_space();
+    stage_.pass(seconds(2));
+  }
+  void kill(const Nodes& nodes) {
+    for (const MachineId each : nodes) node(each).die(false);
+    stage_.pass(seconds(4));
+  }
+  void start(const Nodes& nodes) {
+    for (const MachineId each : nodes) node(each).start();
+    stage_.pass(seconds(4));
+  }
+  void declare(const Nodes& nodes) {
+    client::DeclareLoss loss;
+    for (const MachineId each : nodes) loss.nodes.push_back(ids_[each]);
+    insist(loss);
+    stage_.pass(seconds(4));
+  }
+  void replace_log(MachineId founder) {
+    expect_done(stage_.call(stage_.main(), node(founder), client::RecoverForce{true}));
+    stage_.pass(seconds(4));
+  }
+  void salvage(MachineId dead, MachineId host) {
+    const client::NodeDiskChange change{NodeMachine::drive_path(dead, 0), client::DiskChange::plug, {.salvage = true}};
+    expect_done(stage_.call(stage_.main(), node(host), change));
+    stage_.await([&] {
+      const DiskStatus drive = status_of(node(host)).disks.back();
+      return drive.state == DiskStatus::State::gone ? "" : "the salvage does not end: " + drive.why;
+    });
+  }
+  // Until recovery and the audits have ended.
+  void rest() {
+    stage_.pass(seconds(2));
+    stage_.await([&] {
+      const auto is_due = [&](const auto& each) {
+        return is_audit_due(state(), *state().find(each.first), each.second);
+      };
+      return state().epochs.size() == 1 && std::ranges::none_of(state().losses, is_due) ? "" : "recovery does not end";
+    });
+  }
+
+  // Of every object. Some may wait for a long time.
+  void begin_reads() {
+    for (std::size_t cell = 0; cell < image_.cells.size(); cell += cells_per_object)
+      stage_.main().send(*stage_.main().serving().front(), client::VdiRead{image_.name, offset_of(cell), cell_bytes},
+                         [](const Reply&) {});
+    stage_.pass(seconds(2));
+  }
+
+  MachineId first_holder(const std::function<bool(Oid)>& is_wanted) {
+    for (const auto& machine : world().nodes) {
+      bool found = false;
+      if (machine->running())
+        NodeInvariants::each_store(*machine->node(), [&](std::uint8_t, const Store& store) {
+          found = found || std::ranges::any_of(store.objects(), is_wanted);
+        });
+      if (found) return machine->id();
+    }
+    stage_.fail("no node has such an object");
+    return 0;
+  }
+
+  // These also fail on a loss that is not recorded.
+  void expect_right(std::initializer_list<std::size_t> blocks, std::size_t first_object = 0) {
+    const Readings readings = read_and_check(stage_, image_);
+    for (std::size_t cell = first_object * cells_per_object; cell < readings.size(); ++cell)
+      if (std::ranges::count(blocks, cell % cells_per_object / 2) > 0 &&
+          (readings[cell].kind != Reading::Kind::data || is_wrong(image_.cells[cell], readings[cell])))
+        return stage_.fail(describe(image_, cell, readings[cell]));
+  }
+  void expect_wrong(std::size_t block) {
+    const Readings readings = read_and_check(stage_, image_);
+    for (std::size_t cell = 2 * block; cell < readings.size(); cell += cells_per_object)
+      if (is_wrong(image_.cells[cell], readings[cell])) return;
+    stage_.fail("nothing is lost of block " + std::to_string(block));
+  }
+
+  std::string result() { return stage_.violation ? stage_.violation->what : world().what(); }
+
+ private:
+  World& world() { return stage_.main().world; }
+  NodeMachine& node(MachineId machine) { return *world().nodes[machine]; }
+  const cluster::State& state() { return stage_.main().state(); }
+  void expect_done(const Reply& reply) {
+    if (const std::string error = error_of(reply); !error.empty()) stage_.fail(error);
+  }
+  void insist(const client::SdRequest& request, std::string_view data = {}) {
+    const std::string encoded = client::encode_request({.tagged = true}, request, data);
+    const auto attempt = [&]() -> std::string {
+      const std::vector<NodeMachine*> serving = stage_.main().serving();
+      return serving.empty() ? "no node serves" : error_of(stage_.call(stage_.main(), *serving.front(), encoded));
+    };
+    stage_.await(attempt, seconds(30));
+  }
+
+  Stage stage_;
+  Image image_;
+  std::vector<NodeId> ids_;
+  Stamp last_stamp_ = 0;
+};
+
+// Node 0 alone has the last write of block 0, and node 1 that of block 2. Block 1 is written between the losses.
+void lose_twice(Drill& drill) {
+  drill.write({0, 1, 2});
+  drill.kill({1});
+  drill.write({0, 1});
+  drill.kill({0});
+  drill.start({1});
+  drill.declare({0});
+  drill.rest();
+  drill.write({1});
+  drill.kill({2});
+  drill.write({2});
+  drill.kill({1});
+  drill.start({2});
+  drill.declare({1});
+  drill.rest();
+  drill.expect_wrong(0);
+  drill.expect_wrong(2);
+}
+
+TEST(TwoLosses, ANodeFromTheFirstFillsWhatNobodyHasWrittenSince) {
+  expect_only_with_bug(SimBug::first_loss_fills_second, [] {
+    Drill drill({.gateways = 2});
+    lose_twice(drill);
+    drill.start({0});
+    drill.rest();
+    drill.expect_right({0, 1});
+    drill.start({1});
+    drill.rest();
+    drill.expect_right({0, 1, 2});
+    return drill.result();
+  });
+}
+
+TEST(TwoLosses, DrivesOfBothAreSalvagedAtOneNodeNewestFirst) {
+  expect_only_with_bug(SimBug::remains_replace_remains, [] {
+    Drill drill({.gateways = 2});
+    lose_twice(drill);
+    drill.salvage(1, 2);
+    drill.salvage(0, 2);
+    drill.rest();
+    drill.expect_right({0, 1, 2});
+    return drill.result();
+  });
+}
+
+TEST(TwoLosses, AStripThatSurvivedTheFirstIsSalvagedAfterTheSecond) {
+  expect_only_with_bug(SimBug::salvage_skips_remains, [] {
+    Drill drill({.nodes = 7, .data_strips = 2, .objects = 150});
+    drill.write({0, 3});
+    drill.kill({5, 6});
+    drill.declare({5, 6});
+    drill.rest();
+    const MachineId keeper = drill.first_holder([](Oid oid) { return oid.is_remains(); }), host = (keeper + 1) % 5;
+    drill.kill({keeper});
+    drill.declare({keeper});
+    drill.rest();
+    drill.salvage(keeper, host);
+    drill.salvage(5, host);
+    drill.rest();
+    drill.expect_right({0, 3});
+    return drill.result();
+  });
+}
+
+// The index is rebuilt while a node is still awaited, which alone could have written some objects.
+TEST(LostIndex, ObjectsThatNeverExistedAreNotLostOnceItReturns) {
+  expect_only_with_bug(SimBug::guessed_object_is_lost, [] {
+    Drill drill({.objects = 48});
+    drill.write({0}, 1);
+    const auto is_index = [](Oid oid) { return !oid.is_data(); };
+    const MachineId outdated = drill.first_holder(is_index);
+    drill.kill({outdated});
+    const MachineId current = drill.first_holder(is_index);
+    MachineId awaited = 0;
+    while (awaited == outdated || awaited == current) ++awaited;
+    drill.kill({current, awaited});
+    drill.start({outdated});
+    drill.declare({current});
+    drill.begin_reads();
+    drill.declare({awaited});
+    drill.rest();
+    drill.start({current, awaited});
+    drill.rest();
+    drill.expect_right({0, 1});
+    return drill.result();
+  });
+}
+
+TEST(FullDrive, AFirstWriteThatIsRefusedLeavesNothingToLose) {
+  Drill drill({.gateways = 3, .copies = 1});
+  drill.write({0}, 1);
+  const MachineId other = 1 - drill.first_holder([](Oid oid) { return !oid.is_data(); });
+  drill.fill_drive(other);
+  drill.write_in_vain();
+  drill.kill({other});
+  drill.declare({other});
+  drill.rest();
+  drill.expect_right({1}, 1);
+  EXPECT_EQ(drill.result(), "");
+}
+
+TEST(LostMajority, ANodeThatWasAwayDoesNotShowThatTheOthersWroteNothing) {
+  expect_only_with_bug(SimBug::absent_node_vouches, [] {
+    Drill drill({.copies = 3});
+    drill.write({0});
+    drill.set_grace(0);
+    drill.rest();
+    drill.kill({0, 1});
+    drill.rest();
+    drill.write({0});
+    drill.kill({2, 3, 4});
+    drill.start({1});
+    drill.replace_log(1);
+    drill.start({0});
+    drill.declare({2, 3, 4});
+    drill.expect_wrong(0);
+    return drill.result();
+  });
+}
+
+}  // namespace drills_test
+
+}  // namespace sd::sim::disasters
