@@ -43,6 +43,9 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
   if (step_ == Step::copy) return copy_->on_store(now, std::move(done), out) && on_copied(now, out);
   if (step_ == Step::set_aside) {
     if (!set_aside_->on_store(now, std::move(done), out)) return false;
+    // A full drive must not block the object: the other replicas normally have newer data.
+    const Status status = set_aside_->status();
+    if (!set_aside_->removes() && (status == Status::ok || status == Status::no_space)) return on_outranked(now, out);
     complete_ = complete_ && !from_->holds(oid_);  // the next attempt sees to what is left
     return true;
   }
@@ -101,8 +104,7 @@ bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
     LossNote note;
     note.fillable.set();
     note.since = there_.info.version.log_index();
-    const bool is_kept = from_->holds(oid_.remains()) || to_->holds(oid_.remains());
-    if (!holder_ || is_kept || oid_.is_remains() || !is_wanted(note, no_node, here)) return on_outranked(now, out);
+    if (!holder_ || oid_.is_remains() || !is_wanted(note, no_node, here)) return on_outranked(now, out);
     return set_aside(now, {oid_, std::move(note)}, out);
   }
   if (outranks(here, there_) || is_wanted(LossNote::decode(here.note), holder, there_)) {

@@ -37,6 +37,7 @@ class SetAside {
   bool on_store(Time now, StoreDone&& done, StoreEffects& out);
 
   [[nodiscard]] Status status() const { return status_; }
+  [[nodiscard]] bool removes() const { return order_.removes; }
 
  private:
   enum class Step : std::uint8_t { looking, describing, settling, comparing, clearing, copying, removing };

@@ -233,7 +233,10 @@ bool Replica::uses(Oid oid) const {
 
 void Replica::move_next() {
   if (!context_.throttle.take(context_.now, 0, context_.state.recovery_rates)) return;
-  const auto next = context_.store.mover().next_to_move([&](Oid oid) { return !uses(oid); });
+  // Until it has joined, a node may not know the level, which says whether the older of two copies is set aside.
+  const bool knows_level = member_ || context_.state.level >= disasters_level;
+  const auto next = context_.store.mover().next_to_move(
+      [&](Oid oid) { return !uses(oid) && (knows_level || !context_.store.holds_back(oid)); });
   if (next)
     context_.store.mover().move(
         context_.now, *next, context_.jobs.insert(member_detail::Moving{}), context_.out->store,

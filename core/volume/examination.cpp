@@ -9,6 +9,19 @@
 
 namespace sd::volume_detail {
 
+bool is_awaited_back(const replication::Context& context, const LossNote& note) {
+  if (note.fillable.none() || note.base != Version{}) return false;
+  const cluster::State& state = context.state;
+  const std::uint64_t since = std::max(note.awaited.last_period, state.find(context.vid)->created_index);
+  return std::ranges::any_of(state.members, [&](const auto& each) {
+    const NodeId id = each.first;
+    const auto drive_lost = state.drive_lost_at.find(id);
+    return each.second.up && std::ranges::count(note.awaited.always, tag_of(id)) > 0 &&
+           !state.storage_losses.contains(id) &&
+           (drive_lost == state.drive_lost_at.end() || drive_lost->second < since);
+  });
+}
+
 Examination::Examination(const AuditParts& parts, std::uint64_t serial, Task task)
     : parts_(parts), serial_(serial), task_(std::move(task)) {
   look();
@@ -114,7 +127,8 @@ bool Examination::on_looked(Status status) {
   const cluster::LossRecord* record = parts_.context.recorder.record();
   task_.acknowledges = task_.acknowledges && record && record->acknowledged_at != 0;
   if (result_.complete &&
-      (is_own ? take_returned_entry(entry) || fill() || probe() || acknowledge(entry) : resolve_entry(entry)))
+      (is_own ? take_returned_entry(entry) || fill() || assume_unwritten() || probe() || acknowledge(entry)
+              : resolve_entry(entry)))
     return false;
   result_.damaged = entry.kind == IndexEntry::Kind::lost && !entry.doubted ? ~Blocks{} : note_.damaged;
   admit(replication::Op::Kind::loss, Step::counting);
@@ -126,10 +140,12 @@ bool Examination::on_looked(Status status) {
 // Of one that names no object.
 bool Examination::resolve_entry(const IndexEntry& entry) {
   const bool is_known = entry.doubted && task_.returned && !task_.returned->doubted;
-  // An index that may be outdated is still newer than the ancestors' data.
-  if (entry.doubted && entry.kind == IndexEntry::Kind::none && task_.returned && task_.returned->doubted &&
-      task_.returned->kind == IndexEntry::Kind::tombstone)
-    return amend({IndexEntry::Kind::tombstone, 0, entry.awaited != no_node, entry.awaited});
+  // An index that may be outdated is still newer than the ancestors' data, and better than none.
+  if (entry.doubted && task_.returned && task_.returned->doubted && task_.returned->kind < IndexEntry::Kind::lost &&
+      (entry.kind == IndexEntry::Kind::lost || entry.kind < task_.returned->kind)) {
+    const bool is_doubted = entry.awaited != no_node || task_.returned->kind == IndexEntry::Kind::none;
+    return amend({task_.returned->kind, 0, is_doubted, entry.awaited});
+  }
   if (is_known && task_.returned->kind != IndexEntry::Kind::own) return amend(*task_.returned);
   if (is_known || (entry.awaited != no_node && !task_.holders.empty())) {
     result_.changed = true;
@@ -155,6 +171,17 @@ bool Examination::take_returned_entry(const IndexEntry& entry) {
     return false;
   LossNote next = note_;  // no object was lost
   next.clear(note_.fillable);
+  return change(next);
+}
+
+bool Examination::assume_unwritten() {
+  const Blocks unreadable = note_.unreadable & note_.fillable;
+  if (unreadable.none() || remains_hash_ != 0 || note_.filled_from != 0) return false;
+  const bool is_unnamed = note_.of_entry && task_.returned && task_.returned->kind < IndexEntry::Kind::lost;
+  if (!is_unnamed && !is_awaited_back(parts_.context, note_)) return false;
+  LossNote next = note_;
+  next.unreadable &= ~unreadable;
+  next.older |= unreadable;
   return change(next);
 }
 

@@ -3,7 +3,7 @@
 // Each round peers the object, looks at its entry and note as they are now, and takes the first step that is left:
 //
 // 1. Take over the entry from an index that has returned.
-// 2. Fill blocks from remains.
+// 2. Fill blocks from remains, or make them readable if the object seems never to have existed.
 // 3. Read the blocks that may be damaged.
 // 4. Carry out an acknowledgement.
 // 5. Count.
@@ -29,6 +29,10 @@ struct AuditParts {
   Index& index;
   Index::Waiters& volume;
 };
+
+// Whether a replica that the note of a lost object awaits is back with all its drives. If no node has remains then, the
+// object most likely never existed. That is no proof, so what shows instead counts as possibly older.
+bool is_awaited_back(const replication::Context& context, const LossNote& note);
 
 class Examination {
  public:
@@ -72,6 +76,7 @@ class Examination {
   bool resolve_entry(const IndexEntry& entry);
   bool take_returned_entry(const IndexEntry& entry);
   bool fill();
+  bool assume_unwritten();
   bool fill_run(BlockRun run, bool writes);
   bool probe();
   bool acknowledge(const IndexEntry& entry);

@@ -215,7 +215,11 @@ void LossAudit::on_index_step(Status status) {
 
 std::optional<IndexEntry> LossAudit::returned_entry(std::uint32_t index) const {
   const ReturnedIndex& returned = pass_->index;
-  if (!returned.reader || returned.reader->remains().empty()) return {};
+  if (!returned.reader) return {};
+  if (returned.reader->remains().empty()) {
+    const bool is_unwritten = !returned.reader->failed() && is_awaited_back(parts_.context, returned.note);
+    return is_unwritten ? std::optional(IndexEntry{.doubted = true}) : std::nullopt;
+  }
   const std::uint32_t offset = ObjectMap::place_of_entry(index).offset;
   const auto page = Salvage(returned.note, returned.reader->remains(), nullptr, parts_.context.pool)
                         .block(offset / limits::block_size);

@@ -241,7 +241,7 @@ TEST(TwoLosses, AStripThatSurvivedTheFirstIsSalvagedAfterTheSecond) {
 }
 
 // The index is rebuilt while a node is still awaited, which alone could have written some objects.
-TEST(LostIndex, ObjectsThatNeverExistedAreNotLostOnceItReturns) {
+TEST(LostIndex, NamesNoObjectOnAGuess) {
   expect_only_with_bug(SimBug::guessed_object_is_lost, [] {
     Drill drill({.objects = 48});
     drill.write({0}, 1);
@@ -257,11 +257,22 @@ TEST(LostIndex, ObjectsThatNeverExistedAreNotLostOnceItReturns) {
     drill.begin_reads();
     drill.declare({awaited});
     drill.rest();
-    drill.start({current, awaited});
-    drill.rest();
-    drill.expect_right({0, 1});
+    drill.expect_right({1}, 1);
     return drill.result();
   });
+}
+
+TEST(LostIndex, OneThatWasNeverWrittenHidesNothingOnceItsNodesReturn) {
+  for (MachineId lost = 0; lost < 3; ++lost) {
+    Drill drill({.gateways = 2, .copies = 1});
+    drill.kill({lost});
+    drill.declare({lost});
+    drill.rest();
+    drill.start({lost});
+    drill.rest();
+    drill.expect_right({0});
+    EXPECT_EQ(drill.result(), "") << lost;
+  }
 }
 
 TEST(FullDrive, AFirstWriteThatIsRefusedLeavesNothingToLose) {
