@@ -204,6 +204,7 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   state.storage_losses.erase(forget.id);
   state.declared_drives.erase(forget.id);
   state.drive_lost_at.erase(forget.id);
+  state.storage_lost_at.erase(forget.id);
   remove_attachments_at(state, forget.id);
   state.outcomes.forget(forget.id);
   end_locks_of_absent(state, index);
@@ -272,6 +273,10 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
     state.storage_losses[lost.id] = *lost.report;
     if (lost.report->empty()) state.storage_losses.erase(lost.id);
     if (!lost.report->drive_since) state.declared_drives.erase(lost.id);
+    if (!lost.report->empty()) state.storage_lost_at[lost.id] = index;
+    if (!lost.report->is_taken_back) return {};
+    state.storage_lost_at.erase(lost.id);
+    for (auto& [vid, record] : state.losses) record.noted_at = index;  // for another audit
     return {};
   }
   if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};

@@ -1,7 +1,7 @@
 // What running nodes have lost with a drive or a journal: docs/design/lost-state.md.
 //
 // Peering learns of a loss from the node's replies. The log has a copy only so that every node can tell an operator
-// which VDIs wait, how many copies remain, and which drives can be declared lost. No decision about data depends on it.
+// which VDIs wait, how many copies remain, and which drives can be declared lost. No guarantee depends on it.
 #pragma once
 #include <optional>
 #include <string>
@@ -18,12 +18,13 @@ struct StorageLoss {
   Incarnation writes_through = 0;                 // see Disks::lost_writes
   std::string drives = {};                        // the paths of the drives that it does not use, for messages
   MissingDrives missing = {};                     // those that may have held objects
+  bool is_taken_back = false;                     // in the report that ends a loss: every missing drive is back
   bool empty() const { return !drive_since && writes_through == 0; }
   friend bool operator==(const StorageLoss&, const StorageLoss&) = default;
   static void fields(auto& l, auto& f) {
     f(l.drive_since, l.writes_through);
     f.text(l.drives, max_drives_text);
-    f(l.missing);
+    f(l.missing, l.is_taken_back);
   }
 };
 

@@ -177,14 +177,16 @@ void FurtherDisks::judge_missing() {
 
 // The writes that a drive has missed left newer copies or markers on other drives. One that failed later may have them.
 void FurtherDisks::judge_taken_back(std::vector<DiskOp>& disk) {
-  bool hides_writes = false;
+  bool hides_writes = false, is_all_back = true;
   for (const control::DiskRecord& record : pending_records_ ? *pending_records_ : identity_.disks()) {
     if (!record.lost) continue;
     const bool is_back = std::ranges::any_of(
         entries_, [&](const Entry& entry) { return entry.id == record.id && entry.state < State::refused; });
     hides_writes = hides_writes || (has_taken_back_ && !is_back);
     has_taken_back_ = has_taken_back_ || is_back;
+    is_all_back = is_all_back && is_back;
   }
+  has_taken_back_all_ = has_taken_back_ && is_all_back;
   if (hides_writes && identity_.level() >= disasters_level) identity_.note_lost_writes(true, pool_, disk);
 }
 
@@ -284,6 +286,7 @@ void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::stri
                         bool joined, bool redundant) {
   Entry* entry = find(number);
   if (!entry) return;
+  has_taken_back_all_ = has_taken_back_all_ && !lost;
   entry->state = State::gone;
   entry->why = std::move(why);
   std::vector<control::DiskRecord> records = identity_.disks();

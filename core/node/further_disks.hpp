@@ -94,6 +94,7 @@ class FurtherDisks {
   // Some disk is lost, and it still matters.
   bool misses_some() const;
   bool has_taken_back() const { return has_taken_back_; }
+  bool has_taken_back_all() const { return has_taken_back_all_; }  // and has lost none since
   // It does not matter any more.
   void miss_nothing(std::vector<DiskOp>& disk);
 
@@ -123,7 +124,7 @@ class FurtherDisks {
   std::vector<Entry> entries_;
   std::vector<Entry> ready_;
   std::string fatal_;
-  bool forget_ = false, take_back_ = false, has_taken_back_ = false;
+  bool forget_ = false, take_back_ = false, has_taken_back_ = false, has_taken_back_all_ = false;
   bool starting_ = false;                                            // what is missing is not known yet
   std::optional<std::vector<control::DiskRecord>> pending_records_;  // to be written down with what comes next
 };

@@ -136,6 +136,7 @@ void Node::Impl::report_storage_loss(Time now) {
   const bool is_recorded = recorded != cluster.storage_losses.end();
   if (loss.empty() && !is_recorded) return;
   due.loss_report = now + milliseconds(500);
+  loss.is_taken_back = loss.empty() && recorded->second.writes_through == 0 && storage.has_taken_back_all();
   if (loss.drive_since) {
     NodeStatus status;
     storage.describe(status);

@@ -61,6 +61,7 @@ class Storage {
   bool tells_of_loss(Time now);
   // The drives without which objects may lack a copy.
   std::vector<cluster::MissingDrive> missing_drives() const;
+  bool has_taken_back_all() const { return further_.has_taken_back_all(); }
   // Call it when the cluster state has changed.
   void follow_declarations();
   // The node is a member. The first call compares its journals with their marks in the log.

@@ -159,7 +159,8 @@ void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has
   question.declared_at = context_.state.declared_at;
   for (const auto& [node, answer] : unlisted_)
     if (std::ranges::any_of(question.periods, [&](const Period& p) { return member_set::contains(p.acting, node); }))
-      question.answers.push_back(answer);
+      // A list speaks for the whole VDI, but this object's range may have been clean since the node's loss.
+      question.answers.push_back(answer.is_blind(question.periods.front()) ? answer : Answer{node, {}});
   const Verdict verdict = judge(question);
   const bool decided = verdict.outcome == Verdict::Outcome::decided || SD_BUG(lost_is_unwritten);
   const bool given_up = !decided && verdict.outcome == Verdict::Outcome::given_up;

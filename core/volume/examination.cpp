@@ -15,10 +15,9 @@ bool is_awaited_back(const replication::Context& context, const LossNote& note) 
   const std::uint64_t since = std::max(note.awaited.last_period, state.find(context.vid)->created_index);
   return std::ranges::any_of(state.members, [&](const auto& each) {
     const NodeId id = each.first;
-    const auto drive_lost = state.drive_lost_at.find(id);
+    const auto lost = state.storage_lost_at.find(id);
     return each.second.up && std::ranges::count(note.awaited.always, tag_of(id)) > 0 &&
-           !state.storage_losses.contains(id) &&
-           (drive_lost == state.drive_lost_at.end() || drive_lost->second < since);
+           !state.storage_losses.contains(id) && (lost == state.storage_lost_at.end() || lost->second < since);
   });
 }
 
