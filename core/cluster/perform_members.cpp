@@ -273,7 +273,7 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
     state.storage_losses[lost.id] = *lost.report;
     if (lost.report->empty()) state.storage_losses.erase(lost.id);
     if (!lost.report->drive_since) state.declared_drives.erase(lost.id);
-    if (!lost.report->empty()) state.storage_lost_at[lost.id] = index;
+    state.storage_lost_at[lost.id] = index;
     if (!lost.report->is_taken_back) return {};
     state.storage_lost_at.erase(lost.id);
     for (auto& [vid, record] : state.losses) record.noted_at = index;  // for another audit

@@ -65,18 +65,21 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
   stage_.trace("guest", "changes cells " + std::to_string(change.first) + " to " + std::to_string(change.end - 1) +
                             " of " + name + ", kind " + std::to_string(static_cast<int>(change.kind)) +
                             ", last stamp " + std::to_string(cells.back().history.back()));
-  const auto on_reply = [=, this, sent = stage_.now](const Reply& reply) {
+  const auto on_reply = [=, this, sent = stage_.now,
+                         declared_at = stage_.main().state().declared_at](const Reply& reply) {
     const bool ok = error_of(reply).empty();
     if (!ok) stage_.trace("guest", error_of(reply));
     writes_ += ok ? 1 : 0;
-    // An object is named before it is written. If it goes to a replica that has just failed, nobody can tell later
-    // which of its blocks still were a snapshot's.
+    // The index names an object before it is written, and a trim may store nothing in it. If its replicas are lost,
+    // nobody can tell which of its blocks still were a snapshot's.
     const std::span object =
         std::span(change.image->cells).subspan(change.first / cells_per_object * cells_per_object, cells_per_object);
-    const bool has_met_failure =
-        has_met_disaster && sent < last_failure + seconds(2) && (!ok || stage_.now > sent + seconds(1));
-    if (has_met_failure && std::ranges::count(object, entry, &Cell::flushed_in) == 0)
-      for (Cell& cell : object) cell.may_be_lost = true;
+    const bool has_met_loss = has_met_disaster && (!reply || stage_.main().state().declared_at != declared_at);
+    if (std::ranges::count(object, entry, &Cell::flushed_in) == 0)
+      for (Cell& cell : object) {
+        cell.may_be_lost = cell.may_be_lost || has_met_loss;
+        cell.may_be_hidden = cell.may_be_hidden || change.kind == Kind::trim || (!ok && has_met_disaster);
+      }
     for (Cell& cell : cells) {
       if (!reply) cell.late.push_back(cell.history.back());
       if (ok && (change.kind == Kind::flushed || change.kind == Kind::zeros)) cell.on_flushed(entry);

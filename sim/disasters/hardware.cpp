@@ -22,6 +22,7 @@ void Hardware::assess() {
       else if (drives_.contains(drive) || nodes_.contains(each->id()))
         away.insert(drive);
     }
+  has_destroyed_a_drive = has_destroyed_a_drive || !destroyed.empty();
   remnants_.assess(state_, destroyed, away);
   guest_.last_failure = stage_.now;
 }

@@ -35,6 +35,7 @@ class Hardware {
   void replace(MachineId node);  // by a new machine at its address
 
   bool has_lost_a_witness = false;  // some drive that returns cannot vouch for its copies
+  bool has_destroyed_a_drive = false;
 
  private:
   NodeMachine& machine(MachineId node) { return *stage_.main().world.nodes[node]; }

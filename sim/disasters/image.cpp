@@ -28,7 +28,7 @@ bool Cell::has_been(Stamp stamp) const { return std::ranges::count(history, stam
 void Cell::on_flushed(Vid entry) {
   flushed = history.size() - 1;
   flushed_in = entry;
-  may_be_lost = needs_witness = false;
+  may_be_lost = needs_witness = may_be_hidden = false;
 }
 
 }  // namespace sd::sim::disasters

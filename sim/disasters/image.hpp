@@ -36,6 +36,7 @@ struct Cell {
   // By what is physically left: see remnants.hpp.
   bool may_be_lost = false;
   bool needs_witness = false;  // only an index or a hole on a drive that is away shows its contents
+  bool may_be_hidden = false;  // by an object that an index names, and that no replica stores
 
   [[nodiscard]] bool is_right(Stamp stamp) const;
   [[nodiscard]] bool has_been(Stamp stamp) const;

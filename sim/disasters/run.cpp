@@ -176,7 +176,8 @@ class Run {
         if (!is_wrong(cell, readings[number])) continue;
         ++lost_;
         if (is_healthy) stage_.fail("the check is healthy, but " + describe(image, number, readings[number]));
-        if (!cell.may_be_lost && !(cell.needs_witness && hardware_.has_lost_a_witness))
+        const bool is_hidden = cell.may_be_hidden && (hardware_.has_destroyed_a_drive || hardware_.has_lost_a_witness);
+        if (!cell.may_be_lost && !is_hidden && !(cell.needs_witness && hardware_.has_lost_a_witness))
           stage_.fail("data that has survived is lost: " + describe(image, number, readings[number]),
                       Violation::Class::durability);
       }
