@@ -102,4 +102,11 @@ AwaitedReplicas awaited_for_lost(const Question& q) {
   return doubts::awaited_in(q, doubts::exposed_periods(q, doubts::newest_of(q)));
 }
 
+AwaitedReplicas without_missing_drives(const cluster::State& state, const Question& q, AwaitedReplicas awaited) {
+  for (const auto& [node, loss] : state.storage_losses)
+    if (loss.drive_since && (std::ranges::count(q.answers, node, &Answer::from) == 0 || loss.missing.drives.size() > 1))
+      std::erase(awaited.always, tag_of(node));
+  return awaited;
+}
+
 }  // namespace sd::replication

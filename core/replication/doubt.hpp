@@ -20,4 +20,8 @@ AwaitedReplicas awaited_for_winner(const Question& question, Version winner);
 // Likewise for an object that cannot be made from the replies. Those that have replied with a strip count too.
 AwaitedReplicas awaited_for_lost(const Question& question);
 
+// A drive that returns is no witness if its node has served without it, and nobody has seen the node's other drives
+// since: they may have had a newer copy or a marker.
+AwaitedReplicas without_missing_drives(const cluster::State& state, const Question& q, AwaitedReplicas awaited);
+
 }  // namespace sd::replication

@@ -175,9 +175,14 @@ void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has
   IndexEntry entry =
       older.value_or(IndexEntry{given_up && !has_older_version ? IndexEntry::Kind::lost : IndexEntry::Kind::none});
   if (question.declared_at != 0 && (given_up || verdict.doubted) && !SD_BUG(lost_is_unwritten)) {
-    const std::vector<NodeTag> awaited = awaited_for_winner(question, {}).always;
+    const std::vector<NodeTag> awaited =
+        without_missing_drives(context_.state, question, awaited_for_winner(question, {})).always;
     entry.awaited = awaited.empty() || entry.awaited != no_node ? unknown_node : awaited.front();
   }
+  // Only this index may have known of an earlier loss.
+  if (const cluster::LossRecord* record = context_.recorder.record();
+      record && !older && entry.awaited == no_node && record->ranges.all().covers(oid().index()))
+    entry.awaited = unknown_node;
   add(entry);
 }
 

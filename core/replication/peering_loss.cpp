@@ -13,15 +13,6 @@
 
 namespace sd::replication {
 
-// A node that has served without a drive, and cannot be asked, may have taken writes that this drive's copy lacks.
-static AwaitedReplicas without_missing_drives(const cluster::State& state, const Question& asked,
-                                              AwaitedReplicas awaited) {
-  for (const auto& [node, loss] : state.storage_losses)
-    if (loss.drive_since && std::ranges::count(asked.answers, node, &Answer::from) == 0)
-      std::erase(awaited.always, tag_of(node));
-  return awaited;
-}
-
 // Of the holders' notes, the one that a pull has brought, if any.
 void Peering::adopt_note(const Verdict& verdict) {
   bool found = false;

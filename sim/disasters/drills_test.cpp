@@ -92,6 +92,10 @@ class Drill {
     insist(loss);
     stage_.pass(seconds(4));
   }
+  void drain(const Nodes& nodes) {
+    for (const MachineId each : nodes) insist(client::NodeDrain{ids_[each], true});
+    stage_.pass(seconds(10));
+  }
   void replace_log(MachineId founder) {
     expect_done(stage_.call(stage_.main(), node(founder), client::RecoverForce{true}));
     stage_.pass(seconds(4));
@@ -273,6 +277,23 @@ TEST(LostIndex, OneThatWasNeverWrittenHidesNothingOnceItsNodesReturn) {
     drill.expect_right({0});
     EXPECT_EQ(drill.result(), "") << lost;
   }
+}
+
+TEST(LostIndex, ASecondLossDoesNotEndTheRecordOfTheFirst) {
+  Drill drill({.nodes = 7, .copies = 1});
+  drill.write({0});
+  for (int loss = 0; loss < 2; ++loss) {
+    Nodes holders;
+    while (holders.size() < 2) {
+      holders.push_back(drill.first_holder([](Oid oid) { return !oid.is_data(); }));
+      drill.kill({holders.back()});
+    }
+    drill.declare(holders);
+    drill.drain(holders);
+    drill.rest();
+    drill.expect_wrong(0);
+  }
+  EXPECT_EQ(drill.result(), "");
 }
 
 TEST(FullDrive, AFirstWriteThatIsRefusedLeavesNothingToLose) {
