@@ -4,6 +4,7 @@
 
 #include "core/base/loss_note.hpp"
 #include "core/cluster/domains.hpp"
+#include "core/cluster/undeclared.hpp"
 #include "core/control/identity.hpp"
 #include "core/node/drive_label.hpp"
 
@@ -11,12 +12,8 @@ namespace sd {
 
 std::string DriveSalvage::objection(const cluster::State& state) {
   if (!is_all_assessed(state)) return "recovery is still finding out what is lost; retry when it has finished";
-  const auto is_undeclared = [&](const auto& each) {
-    return each.second.drive_since && !are_declared_lost(state, each.first, each.second.missing.drives);
-  };
   // A salvage takes only what is recorded as lost, so it would skip the objects that still wait.
-  const bool waits = !state.missing().empty() || std::ranges::any_of(state.storage_losses, is_undeclared);
-  if (waits && !state.losses.empty())
+  if (!state.losses.empty() && awaits_declaration(state))
     return "data may still wait for nodes or drives; first bring them back, or declare them lost with `dog cluster "
            "recover force`";
   if (std::ranges::any_of(state.losses, [](const auto& each) { return each.second.ranges.has_declared(); })) return {};

@@ -219,6 +219,14 @@ Verdict too_few_left(const Question& q) {
   return verdict;
 }
 
+// The node has lost a drive, but was no replica of this object while it had that drive.
+bool has_lost_nothing(const Question& q, const Answer& answer) {
+  return answer.declared_lost && answer.version == Version{} &&
+         std::ranges::none_of(q.periods, [&](const Period& period) {
+           return answer.is_blind(period) && contains(period.acting, answer.from);
+         });
+}
+
 void choose_source(const Question& q, Verdict& verdict) {
   NodeId any = 0;
   for (const Answer& answer : q.answers) {
@@ -304,7 +312,15 @@ Verdict judge(const Question& q) {
   Verdict verdict;
   const bool coded = q.redundancy.coded();
   const auto newest_of_all = newest(q, true);
-  if (!newest_of_all) return too_few_left(q);
+  if (!newest_of_all) {
+    Question lenient = q;
+    const auto unaffected =
+        std::ranges::find_if(lenient.answers, [&](const Answer& each) { return has_lost_nothing(q, each); });
+    verdict = too_few_left(q);
+    if (verdict.outcome == Verdict::Outcome::given_up || unaffected == lenient.answers.end()) return verdict;
+    unaffected->incomplete = unaffected->ruined = unaffected->declared_lost = false;
+    return judge(lenient);
+  }
   // What some strips were made for good by a peering that did not get any further cannot be dropped any more.
   const auto acknowledged = newest(q, false);
   verdict.winner = acknowledged && !(coded && behind_settled(q, *acknowledged)) ? *acknowledged : *newest_of_all;
