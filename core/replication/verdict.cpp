@@ -227,6 +227,17 @@ bool has_lost_nothing(const Question& q, const Answer& answer) {
          });
 }
 
+// The node was declared lost as a whole, and has returned without a drive. That drive is given up too.
+bool was_given_up_with_drive(const Question& q, const Answer& answer) {
+  if (q.declared_at == 0 || may_be_excluded(answer) || !answer.incomplete) return false;
+  const auto concerns = [&](const Period& period) {
+    return answer.is_blind(period) && contains(period.acting, answer.from);
+  };
+  return std::ranges::any_of(q.periods, concerns) && std::ranges::all_of(q.periods, [&](const Period& period) {
+           return !concerns(period) || contains(period.given_up, answer.from);
+         });
+}
+
 void choose_source(const Question& q, Verdict& verdict) {
   NodeId any = 0;
   for (const Answer& answer : q.answers) {
@@ -309,6 +320,12 @@ std::vector<Period> periods_of(const cluster::State& state, const cluster::PoolP
 }
 
 Verdict judge(const Question& q) {
+  for (std::size_t i = 0; i < q.answers.size(); ++i) {
+    if (!was_given_up_with_drive(q, q.answers[i])) continue;
+    Question declared = q;
+    declared.answers[i].ruined = declared.answers[i].declared_lost = true;
+    return judge(declared);
+  }
   Verdict verdict;
   const bool coded = q.redundancy.coded();
   const auto newest_of_all = newest(q, true);

@@ -267,9 +267,9 @@ void Index::take_back(std::uint32_t index) {
   const Pieces missing = map_.object(index).missing;
   const Pieces inherited = missing == 0 ? 0 : pieces_touched(0, ancestors_.shared(index, source(index)));
   if ((inherited & ~missing) != 0) return;
-  const bool hides_ancestors = missing == 0 && ancestors_.any();
+  // It may have been a tombstone, which tells the next write that an absent replica may have an old copy.
   begin_drop(index,
-             {Drop::Of::unwritten, 0, hides_ancestors ? ObjectMap::tombstone_of(context_.vid) : ObjectMap::Object{}});
+             {Drop::Of::unwritten, 0, missing == 0 ? ObjectMap::tombstone_of(context_.vid) : ObjectMap::Object{}});
 }
 
 void Index::amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker) {

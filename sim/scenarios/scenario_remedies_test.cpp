@@ -71,6 +71,8 @@ std::string take_back_after_an_exclusion(std::uint32_t data_strips) {
   for (std::uint32_t index = 0; index < objects; ++index) s.ask(OpClass::read, 0, index * object, 8);
   s.run(seconds(2));
   s.empty_disk(excluded);
+  s.start({away});
+  s.run(seconds(30));  // until the remains of the outranked copies are removed
   return s.settle();
 }
 

@@ -240,8 +240,8 @@ std::string retry_after_trim() {
 TEST(TrimmedObject, OutlivesWritesThatMayBeRetried) { EXPECT_EQ(retry_after_trim(), ""); }
 
 // A replica misses the trim and the removal. The next write gets no further than its entry, and the replica returns.
-std::string old_copy_returns() {
-  const Shape shape{.nodes = 4, .copies = 3, .gateways = 1};
+std::string old_copy_returns(Level level) {
+  const Shape shape{.nodes = 4, .copies = 3, .gateways = 1, .release = level};
   Scenario s(shape);
   EXPECT_TRUE(s.write_all(3, 1));
   EXPECT_EQ(s.write(3, 64, 8), Answer::ok);
@@ -256,7 +256,9 @@ std::string old_copy_returns() {
   return s.settle();
 }
 
-TEST(TrimmedObject, IsNotBroughtBackByAnAbsentReplica) { EXPECT_EQ(old_copy_returns(), ""); }
+TEST(TrimmedObject, IsNotBroughtBackByAnAbsentReplica) {
+  for (const Level level : {Level{disasters_level - 1}, newest_level}) EXPECT_EQ(old_copy_returns(level), "");
+}
 
 // Object 0 is trimmed while it is shared, object 1 in pieces, and object 2 after the VDI has written to it.
 std::string trim_over_snapshot(const Shape& shape) {
@@ -322,7 +324,8 @@ TEST(TrimBugs, AreCaught) {
   EXPECT_NE(with_bug(SimBug::remove_with_data, [] { return trim_all_but_a_sector(replicated); }), "");
   EXPECT_NE(with_bug(SimBug::remove_under_write, write_during_removal), "");
   EXPECT_NE(with_bug(SimBug::remove_before_retry, retry_after_trim), "");
-  EXPECT_NE(with_bug(SimBug::entry_before_object, old_copy_returns), "");
+  // From the next level on, the entry of a refused write is also taken back.
+  EXPECT_NE(with_bug(SimBug::entry_before_object, [] { return old_copy_returns(disasters_level - 1); }), "");
   for (const SimBug bug : {SimBug::trimmed_is_shared, SimBug::release_trimmed})
     EXPECT_NE(with_bug(bug, [] { return trim_over_snapshot(replicated); }), "");
 }
