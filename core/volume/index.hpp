@@ -105,7 +105,7 @@ class Index final : private CopyUps::Host {
   }
   // Likewise for an empty object, whose entry becomes a tombstone; then Waiters::removed.
   void remove(std::uint32_t index);
-  // Likewise for an object that was never written. The entry becomes what it was before it named the object.
+  // Likewise for an object that was never written. It reads as before, and no entry names it.
   void take_back(std::uint32_t index);
   // Replaces the entry, and leaves the replicas alone; then Waiters::amended.
   void amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker);
