@@ -11,7 +11,7 @@ namespace note_format {
 constexpr std::uint8_t version = 1;
 enum class SetForm : std::uint8_t { prefix, bitmap };
 
-constexpr std::size_t remains_header_bytes = 4 + 8;
+constexpr std::size_t remains_header_bytes = 4 + 8 + 1;
 constexpr std::size_t list_bytes = 1 + 4 * AwaitedReplicas::max_nodes;
 constexpr std::size_t set_bytes = 1 + limits::blocks_per_object / 8;
 static_assert(remains_header_bytes + 2 + 9 * sizeof(std::uint64_t) + 2 * list_bytes + 7 * set_bytes <=
@@ -119,6 +119,7 @@ std::string RemainsNote::encode() const {
   Writer out(bytes);
   out.u32(holder);
   out.u64(since);
+  out.boolean(partial);
   return bytes + own.encode();
 }
 
@@ -127,6 +128,7 @@ RemainsNote RemainsNote::decode(std::string_view bytes) {
   RemainsNote note;
   note.holder = in.u32();
   note.since = in.u64();
+  note.partial = in.boolean();
   note.own = LossNote::decode(bytes.substr(std::min(bytes.size(), note_format::remains_header_bytes)));
   return note;
 }

@@ -74,6 +74,8 @@ struct RemainsNote {
   NodeTag holder = no_node;  // that stored the copy; no_node if it may have lost writes
   std::uint64_t since = 0;   // of the note that wanted it
   LossNote own;
+  // The copy was incomplete. Only chunks that were written up to its version are known, each as of its last change.
+  bool partial = false;
 
   [[nodiscard]] std::string encode() const;
   static RemainsNote decode(std::string_view bytes);

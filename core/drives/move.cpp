@@ -43,9 +43,10 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
   if (step_ == Step::copy) return copy_->on_store(now, std::move(done), out) && on_copied(now, out);
   if (step_ == Step::set_aside) {
     if (!set_aside_->on_store(now, std::move(done), out)) return false;
-    // A full drive must not block the object: the other replicas normally have newer data.
+    // Without space, an outranked copy can keep its blocks in place of a bare marker.
     const Status status = set_aside_->status();
-    if (!set_aside_->removes() && (status == Status::ok || status == Status::no_space)) return on_outranked(now, out);
+    const bool is_kept = status == Status::ok || (status == Status::no_space && there_.info.allocated_blocks == 0);
+    if (!set_aside_->removes() && is_kept) return on_outranked(now, out);
     complete_ = complete_ && !from_->holds(oid_);  // the next attempt sees to what is left
     return true;
   }
@@ -97,17 +98,17 @@ bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
   if (!is_here(here)) return next_strip(now, out);
   const bool stays = !can_move(here);
   const NodeTag holder = holder_.value_or(no_node);
-  if (LossNote note = LossNote::decode(there_.note); is_wanted(note, holder, here))
+  if (LossNote note = LossNote::decode(there_.note); is_wanted(oid_, note, holder, here))
     return set_aside(now, {oid_, std::move(note), holder, {}, true}, out);
   if (outranks(there_, here)) {
     // The replicas with the later writes may yet be declared lost.
     LossNote note;
     note.fillable.set();
     note.since = there_.info.version.log_index();
-    if (!holder_ || oid_.is_remains() || !is_wanted(note, no_node, here)) return on_outranked(now, out);
+    if (!holder_ || oid_.is_remains() || !is_wanted(oid_, note, no_node, here)) return on_outranked(now, out);
     return set_aside(now, {oid_, std::move(note)}, out);
   }
-  if (outranks(here, there_) || is_wanted(LossNote::decode(here.note), holder, there_)) {
+  if (outranks(here, there_) || is_wanted(oid_, LossNote::decode(here.note), holder, there_)) {
     complete_ = false;  // the next attempt goes the other way
     return next_strip(now, out);
   }

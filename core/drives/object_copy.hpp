@@ -1,4 +1,4 @@
-// Copies one complete copy or strip within a node: to another drive, or to another key.
+// Copies one copy or strip within a node: to another drive, or to another key. The result is complete.
 //
 //   marking -> announcing -> listing -> (reading -> putting), for each chunk -> ending -> flushing
 //

@@ -1,13 +1,17 @@
 #include "core/drives/set_aside.hpp"
 
 #include <algorithm>
+#include <bit>
 
 #include "core/base/sim_bug.hpp"
 
 namespace sd::disks {
 
-bool is_wanted(const LossNote& note, NodeTag holder, const StoreDone& copy) {
-  if (copy.info.incomplete || SD_BUG(overwrite_returned_copy)) return false;
+bool is_wanted(Oid oid, const LossNote& note, NodeTag holder, const StoreDone& copy) {
+  if (SD_BUG(overwrite_returned_copy)) return false;
+  if (copy.info.incomplete)
+    return oid.is_data() && copy.info.allocated_blocks > 0 && !copy.info.lost_metadata &&
+           note.wants(no_node, copy.info.version, {}) && !SD_BUG(excluded_copy_is_lost);
   const Version newest = copy.pending.empty() ? copy.info.version : copy.pending.back().version;
   const LossNote own = LossNote::decode(copy.note);
   // An attempt to make the object of a doubted entry may have left this. It must not replace real remains.
@@ -20,6 +24,12 @@ SetAside::SetAside(Order order, StoreCalls& from, StoreCalls& to, std::uint64_t 
   for (const Oid oid : {order_.oid, order_.oid.remains()})
     if (oid == order_.oid || (order_.takes_remains && !SD_BUG(salvage_skips_remains)))
       for (const std::uint8_t strip : from.strips(oid)) keys_.emplace_back(oid, strip);
+}
+
+ObjectKey SetAside::remains() const {
+  constexpr std::uint8_t last = ObjectKey::max_earlier_versions;
+  const unsigned place = is_partial_ ? last - 1 : is_noted_ ? last : earlier_;
+  return {order_.oid.remains(), static_cast<std::uint8_t>(original().strip + place * ObjectKey::strips_per_version)};
 }
 
 bool SetAside::look(Time now, StoreEffects& out) {
@@ -41,6 +51,7 @@ bool SetAside::on_store(Time now, StoreDone&& done, StoreEffects& out) {
     return status_ != Status::ok || on_kept(now, out);
   }
   status_ = done.status;
+  if (status_ != Status::ok && step_ > Step::reopening) from_.give_up_sync(original());
   if (status_ != Status::ok) return true;
   switch (step_) {
     case Step::looking: return on_looked(now, std::move(done), out);
@@ -50,22 +61,33 @@ bool SetAside::on_store(Time now, StoreDone&& done, StoreEffects& out) {
     case Step::clearing:
       step_ = Step::copying;
       source_.recent = {};
-      source_.note =
-          RemainsNote{earlier_ == 0 ? order_.holder : no_node, order_.note.since, LossNote::decode(source_.note)}
-              .encode();
+      source_.note = RemainsNote{earlier_ == 0 && !is_partial_ ? order_.holder : no_node, order_.note.since,
+                                 LossNote::decode(source_.note), is_partial_}
+                         .encode();
       copy_.emplace(ObjectCopy::Place{&from_, original()}, ObjectCopy::Place{&to_, remains()}, source_, ticket_, pool_,
                     ObjectCopy::OnDamage::carry_checksums);
       copy_->start(now, out);
       return false;
     case Step::removing: return next_strip(now, out);
+    case Step::reopening:
+      step_ = Step::listing;
+      from_.chunks_since(now, ticket_, original(), {}, out);
+      return false;
+    case Step::listing: chunks_ = done.chunks; [[fallthrough]];
+    case Step::freeing: return free_chunk(now, out);
     case Step::copying: break;
   }
   return true;
 }
 
 bool SetAside::on_looked(Time now, StoreDone&& done, StoreEffects& out) {
-  if (original().oid != order_.oid) done.note = RemainsNote::decode(done.note).own.encode();
-  if (!is_wanted(order_.note, order_.holder, done)) return next_strip(now, out);
+  is_partial_ = done.info.incomplete;
+  if (original().oid != order_.oid) {
+    const RemainsNote kept = RemainsNote::decode(done.note);
+    done.note = kept.own.encode();
+    is_partial_ = kept.partial;
+  }
+  if (!is_wanted(order_.oid, order_.note, order_.holder, done)) return next_strip(now, out);
   earlier_ = 0;
   is_noted_ = original().oid == order_.oid && order_.oid.is_data() && LossNote::decode(done.note).fillable.any() &&
               !SD_BUG(remains_replace_remains);
@@ -98,8 +120,8 @@ bool SetAside::settle(Time now, StoreEffects& out) {
 }
 
 bool SetAside::on_compared(Time now, const StoreDone& kept, StoreEffects& out) {
-  const bool is_same =
-      kept.info.version == source_.info.version && RemainsNote::decode(kept.note).since == order_.note.since;
+  const bool is_same = kept.info.version == source_.info.version &&
+                       (is_partial_ || RemainsNote::decode(kept.note).since == order_.note.since);
   if (kept.info.exists && !kept.info.incomplete && (is_same || kept.info.version > source_.info.version))
     return on_kept(now, out);
   step_ = Step::clearing;
@@ -109,9 +131,28 @@ bool SetAside::on_compared(Time now, const StoreDone& kept, StoreEffects& out) {
 
 bool SetAside::on_kept(Time now, StoreEffects& out) {
   if (earlier_ > 0) return settle(now, out);
+  if (source_.info.incomplete && !order_.takes_remains) {
+    step_ = Step::reopening;
+    if (source_.info.interrupted)
+      from_.begin_copy(now, ticket_, original(), out);
+    else
+      from_.begin_sync(now, ticket_, original(), out);
+    return false;
+  }
   if (!order_.removes) return next_strip(now, out);
   step_ = Step::removing;
   from_.remove(now, ticket_, original(), out, source_.info.version);
+  return false;
+}
+
+bool SetAside::free_chunk(Time now, StoreEffects& out) {
+  if (chunks_ == 0) {
+    from_.give_up_sync(original());
+    return next_strip(now, out);
+  }
+  step_ = Step::freeing;
+  from_.put_chunk(now, ticket_, original(), static_cast<std::uint32_t>(std::countr_zero(chunks_)), {}, 0, {}, out);
+  chunks_ &= chunks_ - 1;
   return false;
 }
 

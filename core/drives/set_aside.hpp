@@ -5,6 +5,9 @@
 //
 // A strip that returns may lack this one's pending writes, so some versions before those are kept too.
 //
+// An incomplete original is never removed, because it shows that the node has missed writes. Its blocks are freed
+// instead: (reopening -> listing -> freeing, for each chunk).
+//
 // A node keeps the newest remains of each strip. They are durable before the original is removed. One call of a store
 // is in flight at a time, always with the same ticket, and nobody else may change the object meanwhile.
 #pragma once
@@ -40,14 +43,21 @@ class SetAside {
   [[nodiscard]] bool removes() const { return order_.removes; }
 
  private:
-  enum class Step : std::uint8_t { looking, describing, settling, comparing, clearing, copying, removing };
+  enum class Step : std::uint8_t {
+    looking,
+    describing,
+    settling,
+    comparing,
+    clearing,
+    copying,
+    removing,
+    reopening,
+    listing,
+    freeing,
+  };
 
   [[nodiscard]] ObjectKey original() const { return keys_.back(); }
-  [[nodiscard]] ObjectKey remains() const {
-    return {order_.oid.remains(),
-            static_cast<std::uint8_t>(original().strip + (is_noted_ ? ObjectKey::max_earlier_versions : earlier_) *
-                                                             ObjectKey::strips_per_version)};
-  }
+  [[nodiscard]] ObjectKey remains() const;
   bool look(Time now, StoreEffects& out);
   bool next_strip(Time now, StoreEffects& out);
   bool on_looked(Time now, StoreDone&& done, StoreEffects& out);
@@ -55,6 +65,7 @@ class SetAside {
   bool settle(Time now, StoreEffects& out);
   bool on_compared(Time now, const StoreDone& kept, StoreEffects& out);
   bool on_kept(Time now, StoreEffects& out);
+  bool free_chunk(Time now, StoreEffects& out);
 
   Order order_;
   StoreCalls& from_;
@@ -66,13 +77,15 @@ class SetAside {
   std::uint8_t earlier_ = 0;  // so many later versions of the strip will be kept
   Version next_version_;      // the first of those
   bool drops_rest_ = false;
-  bool is_noted_ = false;  // a copy that is itself to be filled must not replace the remains that can fill it
+  bool is_noted_ = false;     // a copy that is itself to be filled must not replace the remains that can fill it
+  bool is_partial_ = false;   // see RemainsNote; it must not replace complete remains either
+  std::uint64_t chunks_ = 0;  // left to free
   StoreDone source_;
   std::optional<ObjectCopy> copy_;
   Status status_ = Status::ok;
 };
 
 // Whether the note wants the copy or strip that this query has found.
-bool is_wanted(const LossNote& note, NodeTag holder, const StoreDone& copy);
+bool is_wanted(Oid oid, const LossNote& note, NodeTag holder, const StoreDone& copy);
 
 }  // namespace sd::disks

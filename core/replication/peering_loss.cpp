@@ -88,11 +88,12 @@ Peering::Next Peering::on_recorded() {
 // A doubted winner stays in place. An older copy may still fill an earlier loss.
 Peering::Next Peering::set_aside() {
   ActingSet holders;
-  if (note_.fillable.any())
-    for (const auto& [from, reply] : answers_)
-      if (!reply.incomplete && (is_lost_ || !is_note_new_ || reply.newest() < winner_) &&
-          note_.wants(tag_of(from), reply.newest(), LossNote::decode(reply.note)))
-        holders.push_back(from);
+  for (const auto& [from, reply] : answers_) {
+    const bool may_fill = reply.incomplete ? object_.oid.is_data() && reply.digest != peer::ObjectReply::digest_of_zeros
+                                           : is_lost_ || !is_note_new_ || reply.newest() < winner_;
+    if (may_fill && note_.fillable.any() && note_.wants(tag_of(from), reply.newest(), LossNote::decode(reply.note)))
+      holders.push_back(from);
+  }
   if (holders.empty()) return make_equal();
   stage_ = Stage::setting_aside;
   repeat(*context_.ops.find(begin(Op::Kind::establish, holders)));

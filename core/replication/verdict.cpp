@@ -238,6 +238,19 @@ bool was_given_up_with_drive(const Question& q, const Answer& answer) {
          });
 }
 
+// The question as it is once the log has explained the answers of nodes that miss a drive; nothing if it is the same.
+std::optional<Question> with_drives_explained(const Question& q) {
+  std::optional<Question> explained;
+  for (std::size_t i = 0; i < q.answers.size(); ++i) {
+    const bool is_given_up = was_given_up_with_drive(q, q.answers[i]);
+    if (!is_given_up && !has_lost_nothing(q, q.answers[i])) continue;
+    if (!explained) explained = q;
+    Answer& answer = explained->answers[i];
+    answer.incomplete = answer.ruined = answer.declared_lost = is_given_up;
+  }
+  return explained;
+}
+
 void choose_source(const Question& q, Verdict& verdict) {
   NodeId any = 0;
   for (const Answer& answer : q.answers) {
@@ -320,24 +333,11 @@ std::vector<Period> periods_of(const cluster::State& state, const cluster::PoolP
 }
 
 Verdict judge(const Question& q) {
-  for (std::size_t i = 0; i < q.answers.size(); ++i) {
-    if (!was_given_up_with_drive(q, q.answers[i])) continue;
-    Question declared = q;
-    declared.answers[i].ruined = declared.answers[i].declared_lost = true;
-    return judge(declared);
-  }
+  if (const std::optional<Question> explained = with_drives_explained(q)) return judge(*explained);
   Verdict verdict;
   const bool coded = q.redundancy.coded();
   const auto newest_of_all = newest(q, true);
-  if (!newest_of_all) {
-    Question lenient = q;
-    const auto unaffected =
-        std::ranges::find_if(lenient.answers, [&](const Answer& each) { return has_lost_nothing(q, each); });
-    verdict = too_few_left(q);
-    if (verdict.outcome == Verdict::Outcome::given_up || unaffected == lenient.answers.end()) return verdict;
-    unaffected->incomplete = unaffected->ruined = unaffected->declared_lost = false;
-    return judge(lenient);
-  }
+  if (!newest_of_all) return too_few_left(q);
   // What some strips were made for good by a peering that did not get any further cannot be dropped any more.
   const auto acknowledged = newest(q, false);
   verdict.winner = acknowledged && !(coded && behind_settled(q, *acknowledged)) ? *acknowledged : *newest_of_all;

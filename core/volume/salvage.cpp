@@ -22,6 +22,14 @@ std::optional<Slice> stored_block(const Remains& remains, std::uint32_t number) 
   return chunk.data.part(before * limits::block_size, limits::block_size);
 }
 
+// The version as of which the remains have this block, if they have it.
+std::optional<Version> known_as_of(const Remains& remains, std::uint32_t number) {
+  if (!remains.note.partial) return remains.version;
+  const auto chunk = remains.chunks.find(number / limits::blocks_per_chunk);
+  if (chunk == remains.chunks.end() || chunk->second.version > remains.version) return {};
+  return chunk->second.version;
+}
+
 // Within a generation there is one history, and `base` is where the previous one ended.
 bool descends_from(const Remains& remains, Version version) {
   const auto reaches = [&](Version end) { return end.generation == version.generation && end >= version; };
@@ -30,6 +38,7 @@ bool descends_from(const Remains& remains, Version version) {
 
 // Whether the strip had the same bytes in this block at that version.
 bool was_the_same(const Remains& strip, std::uint32_t number, Version version) {
+  if (strip.note.partial) return false;
   const auto chunk = strip.chunks.find(number / limits::blocks_per_chunk);
   return strip.version == version ||
          (descends_from(strip, version) && (chunk == strip.chunks.end() || chunk->second.version <= version));
@@ -41,7 +50,7 @@ Salvage::Salvage(const LossNote& note, std::span<const Remains> remains, const e
     : note_(note), remains_(remains), code_(code), pool_(pool) {
   for (const Remains& each : remains)
     for (const Version version : {each.version, each.base})
-      if (code && version != Version{} && version >= note.base) versions_.push_back(version);
+      if (code && !each.note.partial && version != Version{} && version >= note.base) versions_.push_back(version);
   std::ranges::sort(versions_, std::ranges::greater());
   versions_.erase(std::ranges::unique(versions_).begin(), versions_.end());
 }
@@ -76,10 +85,11 @@ std::optional<SalvagedBlock> Salvage::block(std::uint32_t number) const {
   };
   for (const Remains& each : remains_) {
     const LossNote& own = each.note.own;
-    if (each.strip != strip || each.version < note_.base || own.unreadable[number]) continue;
+    const std::optional<Version> as_of = salvaging::known_as_of(each, in_strip);
+    if (each.strip != strip || !as_of || each.version < note_.base || own.unreadable[number]) continue;
     if (std::optional<Slice> data = salvaging::stored_block(each, in_strip))
-      offer(SalvagedBlock{*data, own.fillable[number] ? own.version_of(number) : each.version,
-                          is_latest(each.version) && !own.older[number], own.pinned[number]});
+      offer(SalvagedBlock{*data, own.fillable[number] ? own.version_of(number) : *as_of,
+                          !each.note.partial && is_latest(each.version) && !own.older[number], own.pinned[number]});
   }
   for (const Version version : versions_)
     if (!best || (!best->certain && version > best->version)) offer(decode(number, strip, in_strip, version));

@@ -75,8 +75,12 @@ class Drill {
 
   void fill_drive(MachineId machine) {
     node(machine).disk.config.capacity = node(machine).disk.used() + (512U << 10);
-    node(machine).tell_space();
+    if (node(machine).running()) node(machine).tell_space();
     stage_.pass(seconds(2));
+  }
+  void free_drive(MachineId machine) {
+    node(machine).disk.config.capacity = stage_.plan.cluster.disk.capacity;
+    node(machine).tell_space();
   }
   void kill(const Nodes& nodes) {
     for (const MachineId each : nodes) node(each).die(false);
@@ -107,6 +111,10 @@ class Drill {
       const DiskStatus drive = status_of(node(host)).disks.back();
       return drive.state == DiskStatus::State::gone ? "" : "the salvage does not end: " + drive.why;
     });
+  }
+  std::string refusal_of_salvage(MachineId dead, MachineId host) {
+    const client::NodeDiskChange change{NodeMachine::drive_path(dead, 0), client::DiskChange::plug, {.salvage = true}};
+    return error_of(stage_.call(stage_.main(), node(host), change));
   }
   // Until recovery and the audits have ended.
   void rest() {
@@ -244,6 +252,23 @@ TEST(TwoLosses, AStripThatSurvivedTheFirstIsSalvagedAfterTheSecond) {
   });
 }
 
+TEST(TwoLosses, ASalvageIsRefusedWhileTheSecondIsNotDeclared) {
+  Drill drill({.gateways = 2, .copies = 1});
+  drill.write({0});
+  drill.kill({0});
+  drill.declare({0});
+  drill.rest();
+  drill.kill({1});
+  EXPECT_NE(drill.refusal_of_salvage(1, 2).find("declare them lost"), std::string::npos);
+  drill.declare({1});
+  drill.rest();
+  drill.salvage(1, 2);
+  drill.salvage(0, 2);
+  drill.rest();
+  drill.expect_right({0});
+  EXPECT_EQ(drill.result(), "");
+}
+
 // The index is rebuilt while a node is still awaited, which alone could have written some objects.
 TEST(LostIndex, NamesNoObjectOnAGuess) {
   expect_only_with_bug(SimBug::guessed_object_is_lost, [] {
@@ -307,6 +332,33 @@ TEST(FullDrive, AFirstWriteThatIsRefusedLeavesNothingToLose) {
   drill.rest();
   drill.expect_right({1}, 1);
   EXPECT_EQ(drill.result(), "");
+}
+
+// Node 1 has no space for block 5, and is excluded. It keeps the blocks that it has.
+void exclude_a_replica(Drill& drill) {
+  drill.write({0, 1});
+  drill.kill({1});
+  drill.write({5});
+  drill.fill_drive(1);
+  drill.start({1});
+  drill.write({5});
+}
+
+TEST(FullDrive, AnExcludedReplicaFillsWhatItHasKept) {
+  expect_only_with_bug(SimBug::excluded_copy_is_lost, [] {
+    Drill drill({.gateways = 3});
+    exclude_a_replica(drill);
+    drill.kill({0});
+    drill.declare({0});
+    drill.free_drive(1);
+    drill.rest();
+    drill.expect_wrong(5);
+    drill.expect_right({0, 1});
+    drill.start({0});
+    drill.rest();
+    drill.expect_right({0, 1, 5});
+    return drill.result();
+  });
 }
 
 TEST(LostMajority, ANodeThatWasAwayDoesNotShowThatTheOthersWroteNothing) {

@@ -20,6 +20,9 @@ class OfflineStore {
   [[nodiscard]] const Store& store() const { return store_; }
   StoreDone query(ObjectKey key) { return store_.query(0, 1, key, effects_), answer(); }
   StoreDone read(ObjectKey key) { return store_.read(0, 1, key, 0, used_bytes, effects_), answer(); }
+  StoreDone read_chunk(ObjectKey key, std::uint32_t chunk) {
+    return store_.read_chunk(0, 1, key, chunk, effects_), answer();
+  }
 
  private:
   static StoreOptions options_of(ExtentDrive extents, std::uint8_t number, const NodeOptions& node) {
@@ -57,6 +60,15 @@ std::set<Stamp> stamps_in(const StoreDone& read) {
   return stamps;
 }
 
+// Chunks above the version are of a copy that was cut off, and need not be durable.
+std::set<Stamp> stamps_of_partial(OfflineStore& drive, ObjectKey key, Version version) {
+  std::set<Stamp> stamps;
+  for (std::uint32_t chunk = 0; chunk * limits::chunk_size < used_bytes; ++chunk)
+    if (const StoreDone read = drive.read_chunk(key, chunk); read.chunk_version <= version)
+      stamps.merge(stamps_in(read));
+  return stamps;
+}
+
 std::string describe(ObjectKey key, const StoreDone& copy) {
   const auto text_of = [](Version version) {
     return std::to_string(version.log_index()) + "." + std::to_string(version.sequence);
@@ -86,14 +98,20 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
         const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
         stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
                                     remnants::describe({oid, strip}, found));
-        if (found.info.incomplete) continue;
+        const auto own_strip = static_cast<std::uint8_t>(strip % ObjectKey::strips_per_version);
+        if (found.info.incomplete || (oid.is_remains() && RemainsNote::decode(found.note).partial)) {
+          if (oid.is_data())
+            copies[oid.original()].push_back(
+                {{machine.id(), number}, own_strip, {}, remnants::stamps_of_partial(drive, {oid, strip}, version)});
+          continue;
+        }
         if (!oid.is_remains()) {
           Version& newest = (oid.is_data() && LossNote::decode(found.note).fillable.any() ? noted_ : newest_)[oid];
           newest = std::max(newest, version);
         }
         copies[oid.original()].push_back(
             {{machine.id(), number},
-             static_cast<std::uint8_t>(strip % ObjectKey::strips_per_version),
+             own_strip,
              version,
              oid.is_data() ? remnants::stamps_in(drive.read({oid, strip})) : std::set<Stamp>{}});
       }

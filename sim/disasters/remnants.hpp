@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -26,7 +27,7 @@ class Remnants {
   struct Copy {
     Drive drive;
     std::uint8_t strip = 0;
-    Version version;
+    std::optional<Version> version;  // none if it is incomplete
     std::set<Stamp> stamps;
   };
   using Copies = std::map<Oid, std::vector<Copy>>;
