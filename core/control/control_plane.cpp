@@ -205,6 +205,7 @@ void ControlPlane::on_raft(Time now, NodeId from, const peer::RaftFrame& frame) 
 
 void ControlPlane::tick(Time now) {
   if (!context_.identity.has_lost_log()) context_.raft->abstain(awaits_refusal(now));
+  if (inherited_) give_up_inherited();
   ask_for_lease(now);
   leader_.note_election(now);
   if (const auto wanted = joining_.ask(now)) on_join_request(now, *wanted);
@@ -317,7 +318,6 @@ void ControlPlane::on_log_written_off(Time now, const peer::LogWrittenOff& reply
   if (!running() || !context_.awaits_write_off() || reply.incarnation != context_.identity.incarnation()) return;
   if (reply.group == 0 || reply.term == 0 || (group() != 0 && group() != reply.group)) return;
   context_.written_off_at = reply.committed;
-  inherited_.reset();
   context_.raft->resume(now, reply.group, reply.term, context_.fx.raft);
 }
 
@@ -333,7 +333,8 @@ bool ControlPlane::has_log() const {
   if (!running()) return false;
   const raft::Raft& raft = *context_.raft;
   if (!context_.identity.has_lost_log()) return raft.durable_index() > 0;
-  return !context_.awaits_write_off() && std::min(raft.durable_index(), raft.commit_index()) >= context_.written_off_at;
+  return !context_.awaits_write_off() && !inherited_ &&
+         std::min(raft.durable_index(), raft.commit_index()) >= context_.written_off_at;
 }
 
 // The leader, unless it is a witness.

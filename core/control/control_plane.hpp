@@ -97,6 +97,7 @@ class ControlPlane {
   struct Inherited {
     CopyHeader header;
     cluster::State state;
+    std::uint64_t significant_at = 0;
   };
   const Inherited* inherited() const { return context_.awaits_write_off() ? inherited_.get() : nullptr; }
   bool awaits_write_off() const { return context_.awaits_write_off(); }
@@ -128,6 +129,7 @@ class ControlPlane {
  private:
   void apply(raft::Entry& entry, Time now);
   void compact(Time now);
+  void give_up_inherited();
   bool awaits_refusal(Time now) const;
   void note_leader(Time now);
   void ask_for_lease(Time now);

@@ -13,21 +13,40 @@ namespace forced_recovery {
 
 constexpr std::uint64_t index_jump = cluster::LogEnd::index_jump;
 
-bool is_dispensable(const cluster::State& state, const raft::Entry& entry) {
-  if (entry.kind != raft::Entry::Kind::command) return true;
-  const auto command = compat::decode_command(entry.data);
-  return command && control::is_dispensable(state, *command);
+// `data` is empty unless the entry is a command.
+bool is_dispensable(const cluster::State& state, std::string_view data) {
+  const auto command = data.empty() ? std::nullopt : compat::decode_command(data);
+  return data.empty() || (command && control::is_dispensable(state, *command));
 }
 
-// Whether this log may describe objects or writes that a log with that end does not know.
-bool is_ahead_of(const cluster::State& state, const raft::Raft& raft, cluster::LogEnd end) {
-  const cluster::LogEnd own{raft.term_at(raft.last_index()), raft.last_index()};
-  if (own.index >= end.index + index_jump / 2) return true;
-  if (own <= end) return false;
-  if (own.term != end.term || raft.snapshot_index() > end.index) return true;
-  for (raft::Index index = end.index + 1; index <= own.index; ++index)
-    if (!is_dispensable(state, raft.entry(index))) return true;
-  return false;
+// The last entry on which a stored object may depend.
+std::uint64_t last_significant(const cluster::State& state, const raft::Raft& raft) {
+  raft::Index index = raft.last_index();
+  while (index > raft.snapshot_index() &&
+         (raft.entry(index).kind != raft::Entry::Kind::command || is_dispensable(state, raft.entry(index).data)))
+    --index;
+  return index;
+}
+
+std::uint64_t last_significant(const cluster::State& state, const LogCopy& copy) {
+  std::size_t count = copy.entries.size();
+  while (count > 0 && is_dispensable(state, copy.entries[count - 1])) --count;
+  return copy.snapshot_index + count;
+}
+
+// Whether a log may describe objects or writes that the kept one does not know.
+bool is_ahead_of(cluster::LogEnd own, std::uint64_t significant, cluster::LogEnd kept) {
+  if (SD_BUG(newer_log_rejoins)) return false;
+  return own.index >= kept.index + index_jump / 2 ||
+         (own > kept && (own.term != kept.term || significant > kept.index));
+}
+
+std::string newer_log_advice() {
+  return "`dog cluster recover force` has replaced the cluster configuration, and this node's log is newer than the "
+         "one "
+         "that was kept. It may hold writes that the cluster lacks: salvage its data directory and drives at "
+         "another node with `dog node md salvage` (docs/disasters.md)" +
+         rejoin_advice();
 }
 
 }  // namespace forced_recovery
@@ -45,7 +64,20 @@ void ControlPlane::inherit(const LogCopy& copy) {
     return context_.log(LogLine::Level::error, "the copy of the cluster state on the drives needs a newer release");
   for (const auto& [id, member] : state->members)
     if (id != context_.self()) context_.former_members.push_back(member.address);
-  inherited_ = std::make_unique<Inherited>(copy.header, std::move(*state));
+  const std::uint64_t significant = forced_recovery::last_significant(*state, copy);
+  inherited_ = std::make_unique<Inherited>(copy.header, std::move(*state), significant);
+}
+
+// The copy stands for the lost log, so a node that is rebuilt after a forced recovery rejoins by the same rule.
+void ControlPlane::give_up_inherited() {
+  const cluster::State& state = context_.state;
+  if (context_.awaits_write_off() || state.applied < context_.written_off_at) return;
+  const CopyHeader& copy = inherited_->header;
+  if (copy.group == state.replaced_group &&
+      forced_recovery::is_ahead_of({copy.term, copy.index}, inherited_->significant_at, state.replaced_log))
+    context_.fx.fatal = forced_recovery::newer_log_advice();
+  else
+    inherited_.reset();
 }
 
 std::string ControlPlane::force_new_configuration(Time now, Random& random, std::vector<NodeId> survivors,
@@ -121,13 +153,10 @@ void ControlPlane::on_log_replaced(Time now, const peer::Hello& from, const peer
         rejoin_advice();
     return;
   }
-  if (forced_recovery::is_ahead_of(context_.state, raft, {replaced.term, replaced.index}) &&
-      !SD_BUG(newer_log_rejoins)) {
-    context_.fx.fatal =
-        "`dog cluster recover force` has replaced the cluster configuration, and this node's log is newer than the one "
-        "that was kept. It may hold writes that the cluster lacks: salvage its data directory and drives at "
-        "another node with `dog node md salvage` (docs/disasters.md)" +
-        rejoin_advice();
+  if (forced_recovery::is_ahead_of({raft.term_at(raft.last_index()), raft.last_index()},
+                                   forced_recovery::last_significant(context_.state, raft),
+                                   {replaced.term, replaced.index})) {
+    context_.fx.fatal = forced_recovery::newer_log_advice();
     return;
   }
   context_.log(LogLine::Level::warning, "this node keeps its objects, and rejoins under the new cluster log");

@@ -4,14 +4,16 @@ import os
 import re
 import shlex
 import shutil
+import subprocess
 
 import nbd
 import pytest
 
-from local_cluster import LIGHT, ROOT, TIMEOUT_S, wait_until
+from local_cluster import BINARIES, LIGHT, ROOT, TIMEOUT_S, wait_until
 from ports import HOST
 
 SIZE, OBJECT = 32 << 20, 4 << 20
+OLD = b"o" * 8192
 
 
 def commands_of_the_page():
@@ -91,3 +93,56 @@ def test_vdis_snapshots_and_a_bucket_come_back(cluster, count, store):
         node.start()
     cluster.wait_healthy()
     check()
+
+
+def keep_an_outdated_log(cluster):
+    """Two nodes take a snapshot and write on, and are lost. The third goes on. One of the two has its drive left."""
+    each = [["--disks-only", "--disk", cluster.directory / f"drive{index}"] for index in range(3)]
+    outdated, lost, rebuilt = cluster.start(3, *LIGHT, "--store", "plain", each=each)
+    wait_until("three voters", lambda: all(entry["voter"] for entry in outdated.dog("node", "list")))
+    outdated.dog("vdi", "create", "vm", SIZE)
+    write(outdated, "vm", OLD)
+    outdated.kill()
+    wait_until("a snapshot", lambda: rebuilt.run_dog("vdi", "snapshot", "vm", "-s", "late").returncode in (0, 3))
+    write(rebuilt, "vm", os.urandom(4096))
+    cluster.kill()
+    rebuilt.start()  # this empties the drive's journal
+    wait_until("the node", lambda: "NO_MAJORITY" in codes(rebuilt))
+    rebuilt.kill()
+    shutil.rmtree(rebuilt.directory)
+    rebuilt.options += ["--rebuild-directory", "--seed", f"{HOST}:{outdated.port}"]
+
+    outdated.start()
+    force = ("cluster", "recover", "force", "--yes")
+    wait_until("the forced recovery", lambda: outdated.run_dog(*force).returncode == 0)
+    outdated.dog(*force, f"{HOST}:{lost.port}", f"{HOST}:{rebuilt.port}")
+    return outdated, rebuilt
+
+
+def codes(node):
+    return node.run_dog("--json", "cluster", "check").stdout
+
+
+def test_a_node_whose_copy_is_newer_than_the_kept_log_exits_and_keeps_it(cluster):
+    outdated, rebuilt = keep_an_outdated_log(cluster)
+    for _ in range(2):
+        command = [BINARIES / "sheep", "-b", HOST, "-p", rebuilt.port, *rebuilt.options, rebuilt.directory]
+        result = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=30, check=False)
+        assert result.returncode == 3 and "log is newer" in result.stdout + result.stderr
+    wait_until("the record", lambda: "DATA_LOST" in codes(outdated))
+    assert contents(outdated, "vm") == {OLD}
+
+
+def test_changes_that_no_copy_has_are_reported_until_they_are_acknowledged(cluster):
+    outdated, rebuilt = keep_an_outdated_log(cluster)
+    state_copies = list((cluster.directory / "drive2").rglob("c0??????????????"))
+    assert state_copies
+    for path in state_copies:
+        path.unlink()
+    rebuilt.start()
+
+    wait_until("the finding", lambda: "CHANGES_LOST" in codes(outdated))
+    assert [loss["name"] for loss in outdated.dog("vdi", "loss")] == ["vm"]
+    outdated.dog("vdi", "loss", "--acknowledge", "--all", "--yes")
+    wait_until("the end of the loss", lambda: not re.search("CHANGES_LOST|DATA_LOST", codes(outdated)))
+    assert contents(outdated, "vm") == {OLD}
