@@ -114,7 +114,7 @@ void DriveSalvage::on_reply(const peer::ObjectReply& reply) {
     is_deferred_ = true;
     return;
   }
-  ++(reply.status == Status::ok ? status_.objects : failed_);
+  ++(reply.status == Status::ok ? status_.objects : reply.status == Status::no_space ? without_space_ : failed_);
   to_announce_[next_.vid()] = state_.applied;
   next_ = {next_.value + 1};
 }
@@ -137,7 +137,10 @@ std::vector<cluster::CommandBody> DriveSalvage::announce() {
   status_.why = kept;
   if (of_other_pools_ > 0)
     refuse(kept + "; salvage the other " + std::to_string(of_other_pools_) + " at a node of their pool");
-  if (failed_ > 0) refuse(kept + "; others could not be read, or this node has no space for them");
+  if (failed_ > 0) refuse(kept + "; others could not be read");
+  if (without_space_ > 0)
+    refuse(kept + "; this node has no space for " + std::to_string(without_space_) +
+           " more: free some, or salvage the drive at another node");
   return {};
 }
 

@@ -328,6 +328,18 @@ void FurtherDisks::miss_nothing(std::vector<DiskOp>& disk) {
     identity_.set_disks(std::move(records), pool_, disk);
 }
 
+void FurtherDisks::inherit(const control::StorageFacts& facts, std::vector<DiskOp>& disk) {
+  std::vector<control::DiskRecord> records = identity_.disks();
+  for (const std::uint64_t id : facts.drives)
+    if (std::ranges::count(records, id, &control::DiskRecord::id) == 0)
+      records.push_back({.id = id, .stamp = facts.incarnation, .lost = true});
+  if (facts.is_on_drives)
+    std::erase_if(records,
+                  [&](const auto& each) { return each.lost && std::ranges::count(facts.drives, each.id) == 0; });
+  if (records != identity_.disks() && records.size() <= control::max_disk_records)
+    identity_.set_disks(std::move(records), pool_, disk);
+}
+
 // --- Former drives
 
 const control::FormerDrive* FurtherDisks::former_at(const std::string& name) const {

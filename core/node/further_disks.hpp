@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "core/control/identity.hpp"
+#include "core/control/log_copy.hpp"
 
 namespace sd {
 
@@ -95,6 +96,8 @@ class FurtherDisks {
   bool misses_some() const;
   bool has_taken_back() const { return has_taken_back_; }
   bool has_taken_back_all() const { return has_taken_back_all_; }  // and has lost none since
+  // The identity was rebuilt, and this is what the old one said. Drives that were left out can then be taken back.
+  void inherit(const control::StorageFacts& facts, std::vector<DiskOp>& disk);
   // It does not matter any more.
   void miss_nothing(std::vector<DiskOp>& disk);
 

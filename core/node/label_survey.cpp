@@ -31,7 +31,7 @@ void LabelSurvey::on_disk(const DiskDone& done, std::vector<DiskOp>& disk) {
 }
 
 control::Heritage LabelSurvey::result() const {
-  // The new identity would not know a drive that is missing now, and would refuse it later.
+  // The drive may only be unmounted.
   for (std::size_t drive = 1; drive <= std::max<std::size_t>(drives_.size(), 1); ++drive)
     if (!labels_.contains(drive))
       return {.refusal = "--rebuild-directory found no label on " + (drives_.empty() ? "any drive" : path_of(drive)) +

@@ -86,7 +86,8 @@ Disks& Storage::open(Time now, Effects& fx) {
   if (further_.misses_some()) {
     store_->miss(0);
     store_->miss_alone(further_.missed_alone());
-    log(fx, LogLine::Level::warning, "a drive of this node is missing; its objects are recovered from other nodes");
+    if (!identity_.has_lost_log())  // a rebuilt node does not know yet
+      log(fx, LogLine::Level::warning, "a drive of this node is missing; its objects are recovered from other nodes");
   }
   for (const FurtherDisks::Entry& disk : further_.entries())
     if (disk.state == FurtherDisks::State::refused) release_refused(disk, fx);

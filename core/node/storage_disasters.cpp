@@ -13,24 +13,23 @@ control::StorageFacts Storage::facts() const {
   return facts;
 }
 
-// A rebuilt identity assumes the worst. The copy shows what the old one said, unless the node has lost a drive since.
+// A rebuilt identity assumes the worst. The copy shows what the old one said, unless the node has lost a drive since,
+// or uses one again that had failed.
 void Storage::trust_inherited(Effects& fx) {
   const std::optional<control::CopyHeader> copy = std::exchange(inherited_, {});
   const auto drive_lost = state_.drive_lost_at.find(identity_.id());
+  const auto had_failed = [&](const control::DiskRecord& drive) {
+    return !drive.lost && std::ranges::count(copy->storage.drives, drive.id) == 0;
+  };
   if (!copy || copy->storage.incarnation != identity_.rebuilt_from() || copy->storage.has_lost_writes ||
-      has_found_loss_ || further_.has_taken_back() ||
+      has_found_loss_ || further_.has_taken_back() || std::ranges::any_of(identity_.disks(), had_failed) ||
       (drive_lost != state_.drive_lost_at.end() && drive_lost->second > copy->index))
     return;
   identity_.note_lost_writes(false, pool_, fx.disk);
   store_->set_lost_writes(0);
-  const auto is_used = [&](std::uint64_t id) {
-    const auto drive = std::ranges::find(identity_.disks(), id, &control::DiskRecord::id);
-    return drive != identity_.disks().end() && !drive->lost;
-  };
-  if (!copy->storage.is_on_drives || !std::ranges::all_of(copy->storage.drives, is_used) || tell_loss_after_ != 0)
-    return;
-  further_.miss_nothing(fx.disk);
-  store_->miss_nothing();
+  if (tell_loss_after_ != 0) return;
+  further_.inherit(copy->storage, fx.disk);
+  if (!further_.misses_some()) store_->miss_nothing();
 }
 
 std::string Storage::begin_salvage(const std::string& path) {

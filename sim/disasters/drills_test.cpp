@@ -114,7 +114,10 @@ class Drill {
   }
   std::string refusal_of_salvage(MachineId dead, MachineId host) {
     const client::NodeDiskChange change{NodeMachine::drive_path(dead, 0), client::DiskChange::plug, {.salvage = true}};
-    return error_of(stage_.call(stage_.main(), node(host), change));
+    if (std::string error = error_of(stage_.call(stage_.main(), node(host), change)); !error.empty()) return error;
+    stage_.until([&] { return status_of(node(host)).disks.back().state >= DiskStatus::State::refused; }, seconds(20));
+    stage_.pass(seconds(1));
+    return status_of(node(host)).disks.back().why;
   }
   // Until recovery and the audits have ended.
   void rest() {
@@ -331,6 +334,21 @@ TEST(FullDrive, AFirstWriteThatIsRefusedLeavesNothingToLose) {
   drill.declare({other});
   drill.rest();
   drill.expect_right({1}, 1);
+  EXPECT_EQ(drill.result(), "");
+}
+
+TEST(FullDrive, ASalvageLeavesTheReserveAloneAndSucceedsWhenThereIsSpace) {
+  Drill drill({.gateways = 3, .copies = 1});
+  drill.write({0});
+  drill.kill({0});
+  drill.declare({0});
+  drill.rest();
+  drill.fill_drive(1);
+  EXPECT_NE(drill.refusal_of_salvage(0, 1).find("free some"), std::string::npos);
+  drill.free_drive(1);
+  drill.salvage(0, 1);
+  drill.rest();
+  drill.expect_right({0});
   EXPECT_EQ(drill.result(), "");
 }
 

@@ -81,8 +81,20 @@ void Hardware::lose_directories() {
   assess();
   for (const auto& each : stage_.main().world.nodes) {
     drives_.erase({each->id(), 0});
+    if (each->id() != spared && each->drives() > 2 && stage_.one_in(4)) rebuild_without_a_drive(*each);
     start(each->id());
   }
+}
+
+void Hardware::rebuild_without_a_drive(NodeMachine& victim) {
+  const auto number = static_cast<std::uint8_t>(victim.drives() - 1);
+  stage_.trace("faults", victim.name() + " is rebuilt without drive " + std::to_string(number));
+  drives_[{victim.id(), number}] = draw_return();
+  victim.disconnect_drive(number);
+  assess();
+  victim.start(true);
+  stage_.until([&] { return !victim.running() || status_of(victim).open; }, seconds(10));
+  victim.die(false);
 }
 
 void Hardware::strike(const std::function<void()>& meanwhile) {

@@ -78,7 +78,7 @@ void NodeMachine::set_wall_clock(Time since_1970) {
   if (node_) node_->set_wall_clock(local_time(), since_1970);
 }
 
-void NodeMachine::start() {
+void NodeMachine::start(bool without_last_drive) {
   if (node_) return;
   ++incarnation_;
   crash_armed_ = stopping_ = store_is_lost_ = false;
@@ -92,7 +92,9 @@ void NodeMachine::start() {
   world_.trace(name_, "starts, incarnation " + std::to_string(incarnation_) + ", can do level " +
                           std::to_string(options_.levels.newest));
   options_.first_shard = static_cast<ShardIndex>(incarnation_ == 1 ? 1 : random_seed);  // a VDI may change its shard
-  node_ = std::make_unique<Node>(options_, world_.pool, random_seed);
+  NodeOptions options = options_;
+  if (without_last_drive) options.disks.pop_back();
+  node_ = std::make_unique<Node>(std::move(options), world_.pool, random_seed);
   if (wall_offset_ != 0) set_wall_clock(wall_clock());
   invariants_ = {};
   start_shards();

@@ -32,8 +32,8 @@ class NodeMachine final : public Host {
     return Endpoint::v4(10, 0, static_cast<std::uint8_t>((id + 1) >> 8), static_cast<std::uint8_t>(id + 1), 7000);
   }
 
-  void start();          // power and a new process; nothing if it runs
-  void die(bool power);  // the process, and the machine's power with it
+  void start(bool without_last_drive = false);  // power and a new process; nothing if it runs
+  void die(bool power);                         // the process, and the machine's power with it
   // Dies when it has performed this many effects more, or at the latest after a moment.
   void arm_crash(std::uint32_t effects, bool power);
   void crash_if_armed();  // now

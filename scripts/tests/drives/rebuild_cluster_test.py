@@ -95,6 +95,26 @@ def test_vdis_snapshots_and_a_bucket_come_back(cluster, count, store):
     check()
 
 
+def test_a_drive_that_was_left_out_is_taken_back_without_a_loss(cluster):
+    usual = ["--disks-only", "--disk", cluster.directory / "first"]
+    late = ["--disk", cluster.directory / "second"]
+    node, = cluster.start(1, *LIGHT, each=[usual + late])
+    node.dog("vdi", "create", "vm", SIZE)
+    write(node, "vm", OLD)
+    node.kill()
+    shutil.rmtree(node.directory)
+    node.options = [*LIGHT, *usual, "--rebuild-directory"]
+    node.start()
+    wait_until("the forced recovery", lambda: node.run_dog("cluster", "recover", "force", "--yes").returncode == 0)
+    wait_until("the advice", lambda: "--take-back-disks" in codes(node))
+
+    node.kill()
+    node.options = [*LIGHT, *usual, *late, "--take-back-disks"]
+    node.start()
+    cluster.wait_healthy()
+    assert contents(node, "vm") == {OLD}
+
+
 def keep_an_outdated_log(cluster):
     """Two nodes take a snapshot and write on, and are lost. The third goes on. One of the two has its drive left."""
     each = [["--disks-only", "--disk", cluster.directory / f"drive{index}"] for index in range(3)]
