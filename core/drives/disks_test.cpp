@@ -18,7 +18,7 @@ class Node {
 
   // What one store by itself holds on a disk: the object, or a strip of it, with so many writes; `pending`: that are
   // not settled.
-  void write_alone(std::uint8_t number, int writes, std::uint8_t strip = 0, bool pending = false) {
+  void write_alone(std::uint8_t number, int writes, std::uint8_t strip = 0, bool pending = false, Version marker = {}) {
     StoreOptions options = testing::small_journal();
     options.disk = number;
     Store store(options, pool_, number + 1u);
@@ -35,6 +35,8 @@ class Node {
       run(store);
       before = version;
     }
+    if (marker != Version{}) store.begin_sync(now_, 1, {oid, strip}, fx_, marker);
+    run(store);
     store.flush(now_, 2, fx_);
     run(store);
     fx_ = {};
@@ -158,6 +160,20 @@ TEST(Disks, OfAnObjectThatIsOnTwoWhatCanMoveJoinsWhatCannot) {
     EXPECT_FALSE(node.disks().holds_back(oid));
     EXPECT_EQ(node.disks().strips(oid), (std::vector<std::uint8_t>{1, 2}));
   }
+}
+
+TEST(Disks, OfDifferentStripsThatCannotMoveTheLaterOneStays) {
+  constexpr Version early{1U << 20, 0}, late{2U << 20, 0};
+  for (const bool are_markers : {true, false})
+    for (const std::uint8_t later : {std::uint8_t{0}, std::uint8_t{1}}) {
+      Node node;
+      node.write_alone(later, 2, 1, !are_markers, are_markers ? late : Version{});
+      node.write_alone(1 - later, 1, 2, !are_markers, are_markers ? early : Version{});
+      node.start(2);
+      node.rebalance();
+      EXPECT_FALSE(node.disks().holds_back(oid));
+      EXPECT_EQ(node.disks().strips(oid), std::vector<std::uint8_t>{1});
+    }
 }
 
 TEST(Disks, AnObjectLeavesADiskThatIsEmptied) {

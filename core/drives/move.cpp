@@ -24,14 +24,19 @@ void Move::start(Time now, StoreEffects& out) {
     from_->query(now, ticket_, {oid_, strips_.front()}, out);
     return;
   }
-  to_->query(now, ticket_, key(), out);
+  look_there(now, key(), out);
+}
+
+void Move::look_there(Time now, ObjectKey other, StoreEffects& out) {
+  step_ = Step::look_there;
+  other_ = other;
+  to_->query(now, ticket_, other_, out);
 }
 
 bool Move::next_strip(Time now, StoreEffects& out) {
   strips_.pop_back();
   if (strips_.empty()) return true;
-  step_ = Step::look_there;
-  to_->query(now, ticket_, key(), out);
+  look_there(now, key(), out);
   return false;
 }
 
@@ -63,8 +68,7 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
       if (++surveyed_ < strips_.size()) {
         from_->query(now, ticket_, {oid_, strips_[surveyed_]}, out);
       } else {
-        step_ = Step::look_there;
-        to_->query(now, ticket_, key(), out);
+        look_there(now, key(), out);
       }
       return false;
     case Step::look_there:
@@ -80,7 +84,7 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
       return false;
     case Step::outrank_durably:
       step_ = Step::clear;
-      to_->remove(now, ticket_, key(), out);
+      to_->remove(now, ticket_, other_, out);
       return false;
     case Step::clear:
       if (!then_copy_) return next_strip(now, out);
@@ -97,22 +101,29 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
 bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
   if (!is_here(here)) return next_strip(now, out);
   const bool stays = !can_move(here);
+  // If neither can join the other, different strips are compared like two copies.
+  if (stays && !is_here(there_) && other_ == key() && to_->holds(oid_)) {
+    look_there(now, {oid_, to_->strips(oid_).back()}, out);
+    return false;
+  }
+  if (other_ != key() && can_move(there_)) return turn_around(now, out);
   const NodeTag holder = holder_.value_or(no_node);
   if (LossNote note = LossNote::decode(there_.note); is_wanted(oid_, note, holder, here))
     return set_aside(now, {oid_, std::move(note), holder, {}, true}, out);
   if (outranks(there_, here)) {
-    // The replicas with the later writes may yet be declared lost.
-    LossNote note;
-    note.fillable.set();
-    note.since = there_.info.version.log_index();
-    if (!holder_ || oid_.is_remains() || !is_wanted(oid_, note, no_node, here)) return on_outranked(now, out);
-    return set_aside(now, {oid_, std::move(note)}, out);
+    const auto order = order_to_keep(here, there_.info.version.log_index());
+    return order ? set_aside(now, *order, out) : on_outranked(now, out);
   }
-  if (outranks(here, there_) || is_wanted(oid_, LossNote::decode(here.note), holder, there_)) {
-    complete_ = false;  // the next attempt goes the other way
-    return next_strip(now, out);
+  const bool are_markers = here.info.incomplete && there_.info.incomplete;
+  if (outranks(here, there_) || is_wanted(oid_, LossNote::decode(here.note), holder, there_) ||
+      (are_markers && here.info.version > there_.info.version))
+    return turn_around(now, out);
+  if (auto order = are_markers ? order_to_keep(here, here.info.version.log_index() + 1) : std::nullopt) {
+    order->removes = true;
+    return set_aside(now, *order, out);
   }
-  if (is_whole(there_) && (!is_whole(here) || newest(there_) >= newest(here)) && !SD_BUG(keep_older_double)) {
+  const bool is_superseded = is_whole(there_) && (!is_whole(here) || newest(there_) >= newest(here));
+  if (are_markers || (is_superseded && !SD_BUG(keep_older_double))) {
     step_ = Step::remove;
     from_->remove(now, ticket_, key(), out);
     return false;
@@ -122,12 +133,27 @@ bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
   here_ = here;
   if (is_here(there_)) {
     step_ = Step::clear;
-    to_->remove(now, ticket_, key(), out);
+    to_->remove(now, ticket_, other_, out);
     return false;
   }
   if (stays) return next_strip(now, out);
   copy(now, out);
   return false;
+}
+
+// The next attempt goes the other way.
+bool Move::turn_around(Time now, StoreEffects& out) {
+  complete_ = false;
+  return next_strip(now, out);
+}
+
+// The copy has missed writes from this log index on, but the replicas that have them may yet be declared lost.
+std::optional<SetAside::Order> Move::order_to_keep(const StoreDone& here, std::uint64_t since) const {
+  LossNote note;
+  note.fillable.set();
+  note.since = since;
+  if (!holder_ || oid_.is_remains() || !is_wanted(oid_, note, no_node, here)) return {};
+  return SetAside::Order{oid_, std::move(note)};
 }
 
 // Of the two, the one with blocks stays: they may repair another copy.

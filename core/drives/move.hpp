@@ -3,7 +3,7 @@
 // Its contents are copied to the other store, made durable there, and then removed from the first. So after a crash an
 // object may be on both: the same machine brings that to its end. Of two that are whole the newer one counts, and one
 // that is no copy yet counts for nothing. An exclusion marker makes an older copy incomplete, which keeps its blocks.
-// An older copy that the note of the newer one wants is set aside (set_aside.hpp).
+// Of two markers the later one stays. An older copy that may yet fill a loss is set aside (set_aside.hpp).
 //
 // An object of which one strip has to stay is not torn apart.
 //
@@ -68,7 +68,10 @@ class Move {
     aborted,
   };
 
+  void look_there(Time now, ObjectKey other, StoreEffects& out);
   bool next_strip(Time now, StoreEffects& out);
+  bool turn_around(Time now, StoreEffects& out);
+  std::optional<SetAside::Order> order_to_keep(const StoreDone& here, std::uint64_t since) const;
   bool on_looked(Time now, const StoreDone& here, StoreEffects& out);
   bool on_outranked(Time now, StoreEffects& out);
   void copy(Time now, StoreEffects& out);
@@ -86,6 +89,7 @@ class Move {
   std::vector<std::uint8_t> strips_;  // left to move; the last is under way
   std::size_t surveyed_ = 0;
   Step step_ = Step::look_there;
+  ObjectKey other_;  // what `there_` describes
   StoreDone there_, here_;
   bool then_copy_ = false;  // after `clear`
   std::optional<ObjectCopy> copy_;

@@ -40,8 +40,11 @@ void Mover::forget_singles() {
 std::optional<Oid> Mover::next_to_move(const std::function<bool(Oid)>& may_move) {
   if (move_ || disks_.all.size() < 2) return {};
   forget_singles();
-  for (const auto& [oid, back] : doubles_)
-    if (may_move(oid)) return oid;
+  auto at = doubles_.upper_bound(last_moved_);
+  for (std::size_t left = doubles_.size(); left > 0; --left, ++at) {
+    if (at == doubles_.end()) at = doubles_.begin();
+    if (may_move(at->first)) return at->first;
+  }
   if (scanned_) return {};
   for (std::size_t looks = 0; looks < looks_at_once; ++looks) {
     if (scan_.disk >= disks_.all.size()) {
@@ -82,7 +85,7 @@ void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, std
 bool Mover::on_moving(Time now, StoreDone&& done, StoreEffects& out) {
   SD_ASSERT(move_ && move_->ticket() == done.ticket, "one object is moved at a time");
   if (!move_->on_store(now, std::move(done), out)) return false;
-  const Oid oid = move_->oid();
+  const Oid oid = last_moved_ = move_->oid();
   moved_objects_ += move_->complete();
   moved_bytes_ += move_->bytes();
   if (!move_->complete()) scan_.skipped = true;

@@ -53,6 +53,7 @@ class Mover {
   // What is on two disks, and whether it is tried the other way round next time: a strip of which something is pending
   // cannot move, the others can join it.
   std::map<Oid, bool> doubles_;
+  Oid last_moved_;  // the doubles take turns, so that one which waits for space holds up no other
   std::optional<Oid> damaged_;
   std::map<Oid, unsigned> repairs_;  // of objects that damage has kept from moving
   // The search for objects that are on the wrong disk.
