@@ -83,8 +83,9 @@ void Joining::ask_around(const peer::JoinRequest& request) {
       others.push_back(*address);
   };
   for (const auto& [node, member] : context_.state.members) add(node);
+  // After a rebuild at new addresses, the founder may know this node only as a seed.
   for (const auto& [node, heard] : context_.book.heard())
-    if (config.contains(node) && !context_.state.member(node)) add(node);
+    if ((config.contains(node) || context_.awaits_write_off()) && !context_.state.member(node)) add(node);
   for (std::size_t i = 0; i < std::min(others.size(), at_once); ++i)
     context_.outbox.by_address.emplace_back(others[next_++ % others.size()], request);
 }

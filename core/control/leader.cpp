@@ -139,6 +139,8 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   // That it has started anew, and what its disk has seen, only a member itself may say: its last incarnation ends with
   // that. Who passes on what others say may make it up. This node now knows where it is said to be, and calls it; then
   // it knows whom to ask.
+  if (known && request.relayed && !context_.raft->config().contains(request.id))  // as after a forced recovery
+    context_.send(request.id, peer::LeaseGrant{});
   if (known && request.relayed) return;
   // It is up, and somewhere else: this may be a copy of its disk. If it is gone it is taken out soon.
   if (known && known->up && known->address != request.address && request.id != context_.self()) return;

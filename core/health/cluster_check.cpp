@@ -276,7 +276,8 @@ void Check::each_disk() {
 }
 
 void Check::own_disk() {
-  if (status_.lost_writes)
+  const bool knows_its_drives = !status_.has_lost_log;  // a rebuilt node assumes the worst until it has joined
+  if (status_.lost_writes && knows_its_drives)
     add(Severity::warning, "JOURNAL_DAMAGED",
         "node " + name_ +
             " has lost flushed writes with a damaged journal, deleted files or a restored drive, and is recovering "
@@ -284,8 +285,8 @@ void Check::own_disk() {
             "recovery does not finish with all nodes up, no other copy has them: " +
             advise(remedy::accept_damage) + " accepts the older data",
         self_);
-  if (status_.misses_disk) advise(remedy::take_back_drives, status_.id);
-  if (status_.misses_disk)
+  if (status_.misses_disk && knows_its_drives) advise(remedy::take_back_drives, status_.id);
+  if (status_.misses_disk && knows_its_drives)
     add(Severity::warning, "DISK_LOST",
         "node " + name_ +
             " has lost a drive and is recovering its objects from other nodes; see `dog node md info`. If recovery "
