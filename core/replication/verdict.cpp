@@ -39,6 +39,10 @@ bool over_before_the_disk(const Question& q, std::size_t period) {
   return period + 1 < q.periods.size() && q.periods[period + 1].log_index <= q.created_index;
 }
 
+bool over_before_the_disk(const Question& q, const Period& period) {
+  return over_before_the_disk(q, static_cast<std::size_t>(&period - q.periods.data()));
+}
+
 // True if the answers are sure to include every acknowledged write of the period. `superseded`: the winner is of a
 // later one. The peering that came before it had this period covered.
 bool covered(const Period& period, const Question& q, Version winner, bool superseded) {
@@ -104,7 +108,7 @@ bool too_many_given_up(const Period& period, const Question& q) {
     const bool is_gone = answer.declared_lost ? answer.is_blind(period) : period.forced && answer.ruined;
     return (is_gone || has_gone_back(period, q, answer)) && contains(period.acting, answer.from);
   };
-  if (over_before_the_disk(q, static_cast<std::size_t>(&period - q.periods.data()))) return false;
+  if (over_before_the_disk(q, period)) return false;
   if (period.given_up.empty() && std::ranges::none_of(q.answers, is_lost)) return false;
   std::size_t left = period.acting.size() - period.given_up.size();
   for (const Answer& answer : q.answers)
@@ -219,11 +223,11 @@ Verdict too_few_left(const Question& q) {
   return verdict;
 }
 
-// The node has lost a drive, but was no replica of this object while it had that drive.
+// The node has lost a drive, but was no replica of this object while it had that drive and the VDI existed.
 bool has_lost_nothing(const Question& q, const Answer& answer) {
   return answer.declared_lost && answer.version == Version{} &&
          std::ranges::none_of(q.periods, [&](const Period& period) {
-           return answer.is_blind(period) && contains(period.acting, answer.from);
+           return answer.is_blind(period) && contains(period.acting, answer.from) && !over_before_the_disk(q, period);
          });
 }
 
