@@ -27,8 +27,12 @@ struct Walk {
 
 void end_entry(const cluster::State& state, const cluster::Vdi& entry, Walk& walk) {
   const std::uint64_t scale = walk.next == 0 ? 1 : (entry.objects() + walk.next - 1) / walk.next;
-  if (walk.bytes > 0)
-    walk.page.entries.push_back(describe_exposure(state, entry, std::min(walk.bytes * scale, entry.size)));
+  std::uint64_t possible = 0;  // bytes
+  for (const cluster::ObjectRanges objects = cluster::possible_objects(entry);
+       const auto& [first, last] : objects.ranges)
+    possible += (std::uint64_t{last} - first + 1) * limits::object_size;
+  if (const std::uint64_t bytes = std::min({walk.bytes * scale, entry.size, possible}); bytes > 0)
+    walk.page.entries.push_back(describe_exposure(state, entry, bytes));
   walk.vid = entry.vid + 1;
   walk.next = walk.bytes = 0;
 }

@@ -10,6 +10,7 @@
 #include "core/cluster/attachments.hpp"
 #include "core/cluster/clock.hpp"
 #include "core/cluster/declared_loss.hpp"
+#include "core/cluster/footprint.hpp"
 #include "core/cluster/groups.hpp"
 #include "core/cluster/history.hpp"
 #include "core/cluster/holders.hpp"
@@ -326,7 +327,7 @@ using CommandBody =
           BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi,
           MarkRangesClean, SetScrubPeriod, MarkScrub, BeginRepairs, EraseInTransfer, NoteDamage, SeedTransfer,
           RegisterHolder, UnregisterHolder, KeepWrites, RecallKeeper, ReleaseKeeper, EvictKeeper, OutwaitAbsent,
-          DeclareLoss, NoteLoss, ReviseLoss, AcknowledgeLoss, NoteLostChanges>;
+          DeclareLoss, NoteLoss, ReviseLoss, AcknowledgeLoss, NoteLostChanges, GrowFootprint>;
 
 struct Command {
   NodeId proposer = 0;

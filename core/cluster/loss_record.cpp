@@ -4,42 +4,12 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/perform.hpp"
+#include "core/cluster/quota.hpp"
 #include "core/cluster/state.hpp"
 
 namespace sd::cluster {
 
 // --- Ranges
-
-std::optional<std::uint32_t> ObjectRanges::next(std::uint64_t from) const {
-  for (const auto& [first, last] : ranges)
-    if (from <= last && first <= last) return std::max(first, static_cast<std::uint32_t>(from));
-  return {};
-}
-
-bool ObjectRanges::covers(const ObjectRanges& other) const {
-  return std::ranges::all_of(other.ranges, [&](const auto& part) {
-    return std::ranges::any_of(ranges,
-                               [&](const auto& own) { return own.first <= part.first && part.second <= own.second; });
-  });
-}
-
-void ObjectRanges::add(std::uint32_t first, std::uint32_t last) {
-  if (first > last) return;
-  ranges.insert(std::ranges::upper_bound(ranges, std::pair(first, last)), {first, last});
-  const auto gap_before = [&](std::size_t i) { return std::int64_t{ranges[i].first} - ranges[i - 1].second; };
-  while (ranges.size() > 1) {
-    std::size_t nearest = 1;
-    for (std::size_t i = 2; i < ranges.size(); ++i)
-      if (gap_before(i) < gap_before(nearest)) nearest = i;
-    if (gap_before(nearest) > 1 && ranges.size() <= max_ranges) return;
-    ranges[nearest - 1].second = std::max(ranges[nearest - 1].second, ranges[nearest].second);
-    ranges.erase(ranges.begin() + static_cast<std::ptrdiff_t>(nearest));
-  }
-}
-
-void ObjectRanges::add(const ObjectRanges& other) {
-  for (const auto& [first, last] : other.ranges) add(first, last);
-}
 
 bool LossRanges::covers(const LossRanges& other) const {
   return lost.covers(other.lost) && older.covers(other.older) && damaged.covers(other.damaged) &&
@@ -147,6 +117,10 @@ std::uint64_t contents_revision(const State& state, const Vdi& vdi) {
 
 bool is_revised(const State& state, const Vdi& snapshot) {
   return snapshot.frozen != 0 && contents_revision(state, snapshot) > snapshot.frozen;
+}
+
+bool is_held_catalog(const State& state, const Vdi& vdi) {
+  return vdi.frozen == 0 && is_catalog_vdi(vdi.name) && doubt_of(state, vdi) == Doubt::older;
 }
 
 Objection doubt_objection(const State& state, const Vdi& vdi) {

@@ -5,8 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
-#include <utility>
 #include <vector>
 
 #include "core/base/object_range.hpp"
@@ -16,24 +14,6 @@
 namespace sd::cluster {
 
 class State;
-
-// Data objects of one entry. Beyond max_ranges the nearest ranges are joined, so the set may have others too.
-struct ObjectRanges {
-  static constexpr std::size_t max_ranges = 12;
-  std::vector<std::pair<std::uint32_t, std::uint32_t>> ranges;  // first and last object; ascending and apart
-
-  [[nodiscard]] bool empty() const { return ranges.empty(); }
-  [[nodiscard]] bool covers(std::uint32_t object) const { return next(object) == object; }
-  [[nodiscard]] bool covers(const ObjectRanges& other) const;
-  // The first object of the set from this one on.
-  [[nodiscard]] std::optional<std::uint32_t> next(std::uint64_t from) const;
-  void add(std::uint32_t first, std::uint32_t last);
-  void add(std::uint32_t object) { add(object, object); }
-  void add(const ObjectRanges& other);
-
-  friend bool operator==(const ObjectRanges&, const ObjectRanges&) = default;
-  static void fields(auto& r, auto& f) { f.list(r.ranges, max_ranges); }
-};
 
 struct LossRanges {
   ObjectRanges lost = {};     // with blocks that were on lost nodes or drives only
@@ -134,6 +114,10 @@ std::uint64_t contents_revision(const State& state, const Vdi& vdi);
 
 // The snapshot may no longer read as it did when it was taken.
 bool is_revised(const State& state, const Vdi& snapshot);
+
+// The VDI is the catalog of a service, and may have older data. Its holder would free the data of missing rows,
+// and write pages that no longer fit those of a copy that returns. So clients can neither read nor write it.
+bool is_held_catalog(const State& state, const Vdi& vdi);
 
 // To copying the VDI's data, which would hide which parts may be older.
 Objection doubt_objection(const State& state, const Vdi& vdi);

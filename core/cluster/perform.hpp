@@ -52,6 +52,10 @@ Result perform(State& state, std::uint64_t index, const NoteLoss&);
 Result perform(State& state, std::uint64_t index, const ReviseLoss&);
 Result perform(State& state, std::uint64_t index, const AcknowledgeLoss&);
 Result perform(State& state, std::uint64_t index, const NoteLostChanges&);
+
+// --- footprint.cpp
+
+Result perform(State& state, std::uint64_t index, const GrowFootprint&);
 Result perform(State& state, std::uint64_t index, const SetWeights&);
 Result perform(State& state, std::uint64_t index, const LoseDisk&);
 Result perform(State& state, std::uint64_t index, const MarkClean&);

@@ -71,6 +71,7 @@ Result perform(State& state, std::uint64_t index, const CreateVdi& create, const
   vdi.created_index = index;
   vdi.known_as = state.identity(index);
   vdi.created_s = state.clock.wall_s;
+  begin_footprint(state, vdi);
   const Vid vid = vdi.vid;
   state.lookup.add(vdi);
   state.vdis.emplace(vid, std::move(vdi));

@@ -31,6 +31,7 @@ Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::
   child.known_as = state.identity(index);
   child.created_s = state.clock.wall_s;
   child.parent = parent.vid;
+  begin_footprint(state, child);
   state.lookup.add(child);
   const Vid vid = child.vid;
   return state.vdis.emplace(vid, std::move(child)).first->second;

@@ -11,6 +11,7 @@
 #include "core/base/limits.hpp"
 #include "core/base/node_labels.hpp"
 #include "core/base/redundancy.hpp"
+#include "core/cluster/object_ranges.hpp"
 
 namespace sd::cluster {
 
@@ -160,6 +161,13 @@ struct DiskLock {
   }
 };
 
+// See footprint.hpp.
+enum class FootprintIs : std::uint8_t {
+  unknown,
+  outdated,  // a forced recovery may have lost its last steps
+  complete,
+};
+
 struct Vdi {
   Vid vid = 0;
   std::string name;
@@ -207,6 +215,8 @@ struct Vdi {
   std::uint64_t token = 0;        // see VdiProperties
   bool durable_writes = false;    // see has_durable_writes
   std::uint64_t revised_at = 0;   // log index at which a loss, or its end, last changed what its own objects read as
+  ObjectRanges footprint = {};
+  FootprintIs footprint_is = FootprintIs::unknown;
   bool takes_writes() const { return frozen == 0 && !read_only; }
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
@@ -246,6 +256,8 @@ struct Vdi {
     f.at(49)(v.token);
     f.at(60)(v.durable_writes);
     f.at(80)(v.revised_at);
+    f.at(81).list(v.footprint.ranges, ObjectRanges::max_ranges);
+    f.at(82).choice(v.footprint_is, FootprintIs::complete);
   }
 };
 

@@ -48,11 +48,13 @@ void add_loss_findings(const cluster::State& state, std::vector<Finding>& findin
   NameList names;
   std::set<Vid> readers;
   LossSummary all;
+  bool holds_catalog = false;
   for (const auto& [vid, record] : state.losses) {
     if (!loss_of(state, vid)) continue;
     loss_texts::add(all, record);
     const cluster::Vdi& reader = named_reader(state, *state.find(vid));
     if (!readers.insert(reader.vid).second) continue;
+    holds_catalog = holds_catalog || is_held_catalog(state, reader);
     const bool is_shown = names.count() < NameList::usual_most;
     names.add(is_shown ? cluster::in_quotes(reader.full_name()) + " (" + to_string(loss_summary(state, reader)) + ")"
                        : "");
@@ -64,6 +66,7 @@ void add_loss_findings(const cluster::State& state, std::vector<Finding>& findin
         " lists the ranges. Bring back a lost node or drive, overwrite the ranges from a backup or mirror, or "
         "accept the loss with " +
         finding.advise(remedy::acknowledge_loss) + " (docs/disasters.md)";
+    if (holds_catalog) finding.text += ". Until then, a catalog that may have older data is not served";
     findings.push_back(std::move(finding));
   }
   if (state.lost_changes != cluster::LostChanges::found) return;

@@ -72,9 +72,10 @@ struct Op {
       copy_up,
       verify,
       removal,
-      flush,  // see volume/flush_checks.hpp
-      note,   // peers the object for the operation `io`: see volume/loss_view.hpp
-      audit,  // `io` names the examination: see volume/loss_audit.hpp
+      flush,   // see volume/flush_checks.hpp
+      note,    // peers the object for the operation `io`: see volume/loss_view.hpp
+      audit,   // `io` names the examination: see volume/loss_audit.hpp
+      survey,  // see volume/footprint_keeper.hpp
     };
     Purpose purpose = Purpose::client;
     std::uint64_t io = 0;

@@ -28,9 +28,11 @@ IndexRebuild::IndexRebuild(const Context& context, Oid index_object, std::option
       next_(std::uint64_t{index_object.index()} * limits::index_entries_per_object),
       end_(std::min(next_ + limits::index_entries_per_object, context.state.find(context.vid)->objects())),
       listed_end_(next_),
+      possible_(cluster::possible_objects(*context.state.find(context.vid))),
       older_(older) {}
 
 ActingSet IndexRebuild::next_step() {
+  if (std::exchange(probing_, false)) end_probe();
   if (std::exchange(mapping_, false)) add({IndexEntry::Kind::own, shared_pieces() & ~std::exchange(present_, 0)});
   if (next_ < listed_end_ && older_.value_or(0) != 0 && older_begin_ == UINT64_MAX) {
     reading_ = true;
@@ -48,6 +50,9 @@ ActingSet IndexRebuild::next_step() {
       }
     if (const auto older = older_entry(); older && older->kind == IndexEntry::Kind::own) {
       add(*older);
+    } else if (strips == 0 && !possible_.covers(oid().index()) && older.value_or(IndexEntry{}) == IndexEntry{}) {
+      entries_.append(limits::index_entry_size, '\0');
+      ++next_;
     } else if (std::popcount(strips) < context_.data_redundancy.data) {
       add_unlisted(older, strips != 0);
     } else if (needs_strip_maps()) {
@@ -63,13 +68,27 @@ ActingSet IndexRebuild::next_step() {
 ActingSet IndexRebuild::begin_listing() {
   listed_.clear();
   older_begin_ = UINT64_MAX;
-  listed_end_ = std::min(end_, next_ + entries_per_step);
+  probing_ = possible_.next(next_).transform([&](std::uint32_t object) { return object >= end_; }).value_or(true);
+  listed_end_ = probing_ ? end_ : std::min(end_, next_ + entries_per_step);
   ActingSet nodes;
   for (const auto& period : context_.placement.periods())
     for (const cluster::RingMember& member : period.record.members)
       if (context_.is_up(member.id) && !member_set::contains(nodes, member.id)) nodes.push_back(member.id);
   blocked_ = nodes.empty();
   return nodes;
+}
+
+// The footprint may be outdated, and an object that is left must be named.
+void IndexRebuild::end_probe() {
+  const auto beyond = listed_.lower_bound({oid().value + (end_ - next_)});
+  const auto first = static_cast<std::uint32_t>(next_);
+  if (listed_end_ < end_)
+    possible_.add(first, static_cast<std::uint32_t>(listed_end_));
+  else if (beyond != listed_.begin())
+    possible_.add(first, std::prev(beyond)->first.index());
+  else
+    end_ = next_;
+  listed_end_ = next_;
 }
 
 peer::ObjectRequest IndexRebuild::request_for(NodeId node, std::uint64_t id) const {

@@ -30,6 +30,7 @@ class IndexRebuild {
  private:
   Oid oid() const { return Oid::data(context_.vid, static_cast<std::uint32_t>(next_)); }
   ActingSet begin_listing();
+  void end_probe();
   std::uint32_t shared_pieces() const;
   bool needs_strip_maps() const;
   std::optional<IndexEntry> older_entry() const;
@@ -41,6 +42,8 @@ class IndexRebuild {
   const Context& context_;
   std::uint64_t next_, end_;  // data objects
   std::uint64_t listed_end_;
+  cluster::ObjectRanges possible_;  // unless they are listed, other objects were never written
+  bool probing_ = false;            // the list is of the rest, in which none is possible
   std::optional<NodeId> older_;
   bool reading_ = false;           // the step reads the older index from `next_` to `listed_end_`
   std::uint64_t older_begin_ = 0;  // the data object with which `older_entries_` begins

@@ -268,6 +268,7 @@ Next Peering::continue_rebuild() {
     return {};
   }
   if (rebuild_->is_blocked()) return wait_for_members(": waiting for nodes that may hold newer data");
+  blank_ = blank_ && rebuild_->entries().empty();
   if (!rebuild_->entries().empty()) contents_.push_back(context_.pool.copy_of(rebuild_->entries()));
   if (is_note_new_) {
     to_record_ = rebuild_->losses();

@@ -65,7 +65,8 @@ Peering::Next Peering::note_lost(const Question& asked) {
 
 Peering::Next Peering::begin_loss() {
   if (!is_note_new_) return set_aside();
-  final_ = blank_ = may_be_empty_ = false;
+  final_ = may_be_empty_ = false;
+  blank_ = !object_.oid.is_data() && (blank_ || is_lost_);  // unless the rebuild finds entries
   if (!object_.oid.is_data()) return rebuild_index();
   if (note_.unreadable.any()) to_record_.lost.add(object_.oid.index());
   if (note_.older.any()) to_record_.older.add(object_.oid.index());

@@ -249,8 +249,7 @@ void Index::write_to_index(std::uint32_t index, const ObjectMap::Object& object,
   op.length = limits::index_entry_size;
   op.trims = object == ObjectMap::tombstone_of(context_.vid) || copies_.may_use_reserve(index);
   op.payload.push_back(context_.pool.copy_of(bytes));
-  replication::Object& index_object = objects_.get(Oid::index_object(context_.vid, place.index_object));
-  objects_.enqueue(index_object, context_.ops.insert(std::move(op)));
+  footprint_.write(index, context_.ops.insert(std::move(op)));
 }
 
 // What shows through the missing pieces stays in doubt.
@@ -378,6 +377,7 @@ void Index::clear() {
   half_loaded_.clear();
   dropping_.clear();
   clearings_.clear();
+  footprint_.clear();
   copies_.clear();
 }
 

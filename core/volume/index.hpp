@@ -8,6 +8,7 @@
 #include "core/volume/ancestors.hpp"
 #include "core/volume/clearings.hpp"
 #include "core/volume/copy_up.hpp"
+#include "core/volume/footprint_keeper.hpp"
 #include "core/volume/object_map.hpp"
 
 namespace sd::volume_detail {
@@ -39,6 +40,7 @@ class Index final : private CopyUps::Host {
         ancestors_(ancestors),
         waiters_(waiters),
         clearings_(context),
+        footprint_(context, objects),
         copies_(context, objects, ancestors, *this) {}
 
   const ObjectMap& map() const { return map_; }
@@ -81,6 +83,8 @@ class Index final : private CopyUps::Host {
   bool drops(std::uint32_t index) const { return dropping_.contains(index); }
   // True if the object is being dropped: the operation is admitted again afterwards.
   bool holds_back(std::uint32_t index, std::uint64_t op);
+  FootprintKeeper& footprint() { return footprint_; }
+  const FootprintKeeper& footprint() const { return footprint_; }
   CopyUps& copies() { return copies_; }
   const CopyUps& copies() const { return copies_; }
   bool wants_pages() const { return !map_.unknown_pages().empty(); }
@@ -162,6 +166,7 @@ class Index final : private CopyUps::Host {
   std::map<std::uint32_t, Drop> dropping_;
   bool has_tombstones_ = false;  // or lost or doubted entries; of its own, among those that were loaded or written
   Clearings clearings_;
+  FootprintKeeper footprint_;
   CopyUps copies_;
 };
 

@@ -52,6 +52,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
   if (context_.data_redundancy.coded()) context_.code.emplace(ec::policy_of(context_.data_redundancy));
   context_.other_redundancy = vdi->redundancy(Oid::inode(vid));
   context_.spare_replicas = cluster::spare_replicas(state, *vdi);
+  is_held_catalog_ = cluster::is_held_catalog(state, *vdi);
   power_.begin();
   at_ranges_level_ = state.level >= ranges_level;
   // An owner that goes away without a flush begins a period, so all was flushed if that is clean.
@@ -91,6 +92,8 @@ void Volume::end_input(Time now) {
   partial_writes_.advance();
   index_.copies().start_some();
   if (owner_ && (!context_.recorder.idle() || audit_.runs())) follow_losses(now);
+  if (owner_ && !index_.footprint().idle())
+    if (auto growth = index_.footprint().advance()) proposals_->push_back(std::move(*growth));
   if (objects_.settling().urgent()) settle();
   objects_.trim([this](Oid oid) { return removals_.needs(oid) && !SD_BUG(evict_under_removal); });
   index_.trim();
@@ -106,6 +109,10 @@ void Volume::submit(Time now, std::uint64_t ticket, IoRequest&& request, VolumeE
     return;
   }
   used_at_ = now;
+  if (is_held(request.kind)) {
+    out.done.push_back({ticket, Status::io_error, {}});
+    return;
+  }
   if (Slice cached = context_.serving ? cached_.find(request, context_.pool) : Slice{}; !cached.empty()) {
     out.done.push_back({ticket, Status::ok, {std::move(cached)}});
     return;
@@ -370,7 +377,10 @@ void Volume::on_ancestor(Time now, std::uint64_t id, Status status, Payload&& pa
           finish(question->about, status, {});
         return;
       case Why::layer: shared_reads_.on_layer(index, status, payload); return;
-      case Why::page: index_.on_ancestors_page(index, status, payload); return;
+      case Why::page:
+        index_.on_ancestors_page(index, status, payload);
+        recovery_.on_reply();  // it may be walking the index
+        return;
       case Why::copy: index_.copies().on_read(index, question->offset, status, payload); return;
     }
   });
@@ -529,6 +539,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::removal: removals_.on_mapped(cause.entry, status, payload); return;
     case Op::Cause::Purpose::note: status == Status::ok ? admit(cause.io) : finish(cause.io, status, {}); return;
     case Op::Cause::Purpose::audit: audit_.on_done(cause.io, status, std::move(payload)); return;
+    case Op::Cause::Purpose::survey: index_.footprint().on_surveyed(status, payload); return;
     case Op::Cause::Purpose::flush:
     case Op::Cause::Purpose::verify: return;
   }
@@ -558,6 +569,7 @@ void Volume::finish_io(std::uint64_t id) {
   Io& io = *requests_.find(id);
   if (!io.internal) {
     if (takes_reserve(io)) io.status = Status::no_space;
+    if (is_held(io.kind)) io.status = Status::io_error;  // this request may have found the loss
     const bool keep = worth_keeping(io);
     done_->push_back(requests_.take_answer(id));
     cached_.end(id, done_->back(), keep);

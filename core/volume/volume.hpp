@@ -203,6 +203,10 @@ class Volume final : private replication::OpOwner,
   void peer_if_named(std::uint32_t index);
   void admit_internal(IoRequest::Kind request, replication::Op::Kind kind, std::uint32_t index);
   void give_up();
+  bool is_held(IoRequest::Kind kind) const {
+    using enum IoRequest::Kind;
+    return is_held_catalog_ && (kind == read || kind == write || kind == zero);
+  }
 
   const std::uint64_t created_index_;  // of its entry
   bool owner_ = true;
@@ -231,6 +235,7 @@ class Volume final : private replication::OpOwner,
   bool flushing_copies_ = false;
   bool filling_ = false;  // an object, in the background
   bool awake_ = false;
+  bool is_held_catalog_ = false;
   bool at_ranges_level_ = false;  // since this generation began
   Time next_tick_ = never, used_at_ = 0;
   std::vector<IoDone>* done_ = nullptr;                     // of the input being handled

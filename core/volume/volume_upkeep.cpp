@@ -55,6 +55,7 @@ void Volume::on_state(Time now, VolumeEffects& out) {
   if (!vdi || vdi->deleting || vdi->owner != context_.self || replaced) return enter(now, out, [&] { give_up(); });
   ancestors_.on_state();
   audit_.on_state();
+  is_held_catalog_ = cluster::is_held_catalog(state, *vdi);
   if (ancestors_.take_revision())
     enter(now, out, [&] {
       cached_.forget();
@@ -127,7 +128,8 @@ void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
 
 bool Volume::is_busy() const {
   return context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() || !flush_checks_.idle() ||
-         objects_.settling().wanted() || index_.wants_entries() || audit_.runs() || !context_.recorder.idle();
+         objects_.settling().wanted() || index_.wants_entries() || audit_.runs() || !context_.recorder.idle() ||
+         !index_.footprint().idle();
 }
 
 bool Volume::rests() const {
@@ -156,6 +158,7 @@ bool Volume::tick(Time now, VolumeEffects& out) {
     if (objects_.settling().wanted()) settle();
     index_.load_wanted();
     index_.enter_again();
+    index_.footprint().tick();
     fill_one();
     run_checks();
   });

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "core/admin/cluster_view.hpp"
 #include "core/compat/frames.hpp"
 #include "core/node/node_invariants.hpp"
 #include "sim/disasters/reader.hpp"
@@ -15,7 +16,8 @@ namespace drills_test {
 using Nodes = std::vector<MachineId>;
 
 struct Layout {
-  std::uint32_t nodes = 5, gateways = 0, copies = 2, data_strips = 1, objects = 24;
+  std::uint32_t nodes = 5, gateways = 0, copies = 2, data_strips = 1, objects = 24, drives = 1;
+  std::uint64_t size = 0;  // of the VDI; 0: that of the objects
 };
 
 Plan plan_for(const Layout& layout) {
@@ -23,6 +25,7 @@ Plan plan_for(const Layout& layout) {
   Plan plan = draw_plan(decisions, {"drives=0", "directories=0", "extents=0", "shards=0"});
   plan.objects = layout.objects;
   plan.cluster.zones = plan.cluster.nodes = layout.nodes;
+  plan.cluster.disks = layout.drives;
   plan.cluster.gateways = layout.gateways;
   plan.cluster.copies = layout.copies;
   plan.cluster.data_strips = layout.data_strips;
@@ -42,7 +45,7 @@ class Drill {
       return voters == std::min(layout.nodes, 5U) ? "" : "too few voters";
     });
     set_grace(600'000);
-    insist(client::VdiCreate{image_.name, std::uint64_t{layout.objects} * limits::object_size});
+    insist(client::VdiCreate{image_.name, std::max(layout.size, std::uint64_t{layout.objects} * limits::object_size)});
   }
 
   void set_grace(std::uint32_t ms) { stage_.main().serving().front()->order(cluster::SetGrace{ms}); }
@@ -73,6 +76,18 @@ class Drill {
     if (refused == 0) stage_.fail("no write is refused");
   }
 
+  void grow_and_await_footprint(std::uint64_t size) {
+    insist(client::VdiResize{image_.name, size});
+    begin_reads();
+    stage_.await([&] { return vdi().footprint_is == cluster::FootprintIs::complete ? "" : "no survey ends"; });
+  }
+  // Of the VDI's own entry.
+  bool has_record() { return loss_of(state(), vdi().vid) != nullptr; }
+  std::uint64_t recorded_bytes() {
+    const cluster::LossRecord* record = loss_of(state(), vdi().vid);
+    return record ? record->bytes.unreadable + record->bytes.older : 0;
+  }
+
   void fill_drive(MachineId machine) {
     node(machine).disk.config.capacity = node(machine).disk.used() + (512U << 10);
     if (node(machine).running()) node(machine).tell_space();
@@ -96,6 +111,15 @@ class Drill {
     insist(loss);
     stage_.pass(seconds(4));
   }
+  // Recovery is off, so that the history still has the time before.
+  void lose_drives_and_declare(const Nodes& nodes) {
+    node(0).order(cluster::SwitchRecovery{false});
+    stage_.pass(seconds(1));
+    for (const MachineId each : nodes) node(each).disconnect_drive(1);
+    stage_.pass(seconds(4));
+    insist(client::DeclareLoss{.drives = client::missing_drives(state())});
+  }
+  void snapshot() { insist(client::VdiSnapshot{image_.name, "s"}); }
   void drain(const Nodes& nodes) {
     for (const MachineId each : nodes) insist(client::NodeDrain{ids_[each], true});
     stage_.pass(seconds(10));
@@ -172,6 +196,7 @@ class Drill {
   World& world() { return stage_.main().world; }
   NodeMachine& node(MachineId machine) { return *world().nodes[machine]; }
   const cluster::State& state() { return stage_.main().state(); }
+  const cluster::Vdi& vdi() { return *state().find(image_.name); }
   void expect_done(const Reply& reply) {
     if (const std::string error = error_of(reply); !error.empty()) stage_.fail(error);
   }
@@ -322,6 +347,57 @@ TEST(LostIndex, ASecondLossDoesNotEndTheRecordOfTheFirst) {
     drill.expect_wrong(0);
   }
   EXPECT_EQ(drill.result(), "");
+}
+
+TEST(LostDrives, HadNothingOfAnEntryThatIsCreatedAfterTheDeclaration) {
+  Drill drill({.gateways = 3, .drives = 2});
+  drill.write({0});
+  drill.lose_drives_and_declare({0, 1});
+  drill.snapshot();
+  drill.kill({1});
+  drill.start({1});
+  drill.write({1});
+  drill.expect_right({1});
+  EXPECT_FALSE(drill.has_record());
+  EXPECT_EQ(drill.result(), "");
+}
+
+constexpr std::uint64_t petabyte = std::uint64_t{1} << 50;
+
+// Both storage nodes with the index are lost, and so are some objects.
+std::string lose_the_index(Drill& drill, std::uint64_t most_objects) {
+  Nodes holders;
+  while (holders.size() < 2) {
+    holders.push_back(drill.first_holder([](Oid oid) { return !oid.is_data() && oid.index() == 0; }));
+    drill.kill({holders.back()});
+  }
+  drill.declare(holders);
+  drill.rest();
+  drill.expect_wrong(0);
+  EXPECT_LE(drill.recorded_bytes(), most_objects * limits::object_size);
+  drill.start(holders);
+  drill.rest();
+  drill.expect_right({0, 1});
+  return drill.result();
+}
+
+TEST(LostIndex, OfAThinPetabyteCostsOnlyWhatWasInUse) {
+  expect_only_with_bug(SimBug::footprint_stays, [] {
+    std::string wrong;
+    for (const std::uint32_t objects : {21U, 22U}) {  // in one of these, the last object is lost too
+      Drill drill({.gateways = 2, .copies = 1, .objects = objects, .size = petabyte});
+      drill.write({0});
+      wrong += lose_the_index(drill, cluster::footprint_step);
+    }
+    return wrong;
+  });
+}
+
+TEST(LostIndex, WhatWasWrittenBeforeAVdiHadAFootprintIsFoundByASurvey) {
+  Drill drill({.gateways = 2, .copies = 1});
+  drill.write({0});
+  drill.grow_and_await_footprint(petabyte);
+  EXPECT_EQ(lose_the_index(drill, 2 * cluster::footprint_step), "");
 }
 
 TEST(FullDrive, AFirstWriteThatIsRefusedLeavesNothingToLose) {

@@ -88,8 +88,10 @@ bool Operator::apply(const client::Remedy& remedy) {
   if (remedy.action == action::accept_damage) {
     client::DeclareLoss loss{.drives = client::missing_drives(state), .damaged = true};
     std::erase_if(loss.drives, [](const client::MissingDrives& each) { return !each.node_is_damaged; });
-    // The finding says to wait for recovery first.
-    return state.missing().empty() && stage_.one_in(6) && order(remedy.command(), loss);
+    // The finding says to wait for recovery first, and each acceptance makes that begin again.
+    if (!state.missing().empty() || stage_.now < accepts_again_at_ || !stage_.one_in(6)) return false;
+    accepts_again_at_ = stage_.now + seconds(30);
+    return order(remedy.command(), loss);
   }
   NodeMachine* machine = machine_of(remedy.node);
   if (remedy.action == action::drain_node)

@@ -35,6 +35,7 @@ class Operator {
   Hardware& hardware_;
   std::map<NodeId, MachineId> machines_;  // as last seen
   std::map<MachineId, Time> outside_since_;
+  Time accepts_again_at_ = 0;
 };
 
 }  // namespace sd::sim::disasters

@@ -25,6 +25,7 @@ constexpr std::array switches{Switch{"coded", &Plan::coded, 35},
                               Switch{"returns", &Plan::returns, 70},
                               Switch{"twice", &Plan::twice, 15},
                               Switch{"hasty", &Plan::hasty, 70},
+                              Switch{"huge", &Plan::huge, 5},
                               Switch{"mirror", &Plan::mirror, 0}};
 
 std::string word_of(const Switch& each, bool on) { return std::string(each.name) + (on ? "=1" : "=0"); }
@@ -50,6 +51,7 @@ Plan draw_plan(Decisions& decisions, const Words& words) {
     for (const std::string& word : words)
       if (word == word_of(each, false) || word == word_of(each, true)) plan.*each.field = word.back() == '1';
   }
+  plan.huge = plan.huge && !plan.mirror && !plan.conversions;
   plan.objects = plan.mirror ? 3 + below(2) : 4 + below(5);
   Config& config = plan.cluster;
   config.scripted = config.measures = true;

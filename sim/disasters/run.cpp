@@ -45,7 +45,7 @@ class Run {
     operator_.act();
     for (const std::string name : {"a", "b"}) {
       if (name == "b" && (plan.mirror || stage_.one_in(2))) continue;
-      stage_.call(client::VdiCreate{name, std::uint64_t{plan.objects} * limits::object_size});
+      stage_.call(client::VdiCreate{name, std::uint64_t{plan.huge ? 1U << 20 : plan.objects} * limits::object_size});
       stage_.pass(milliseconds(100));  // until every node has applied that
       images_.push_back({name, std::vector<Cell>(std::size_t{plan.objects} * cells_per_object)});
       if (!guest_.fill(images_.back(), stage_.below(2), plan.objects)) stage_.fail("a healthy cluster refuses writes");

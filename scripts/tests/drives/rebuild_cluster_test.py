@@ -95,6 +95,49 @@ def test_vdis_snapshots_and_a_bucket_come_back(cluster, count, store):
     check()
 
 
+def test_encrypted_nodes_are_rebuilt_at_new_addresses(cluster):
+    key = cluster.directory / "drive.key"
+    subprocess.run([BINARIES / "dog", "security", "disk-key", key], capture_output=True, check=True)
+    each = [["--disks-only", "--disk", cluster.directory / f"drive{index}"] for index in range(3)]
+    seed, *others = cluster.start(3, *LIGHT, "--disk-key", str(key), each=each)
+    seed.dog("vdi", "create", "vm", SIZE)
+    write(seed, "vm", OLD)
+    cluster.kill()
+    for index, node in enumerate(cluster.nodes):
+        shutil.rmtree(node.directory)
+        node.port = cluster.ports[10 + 2 * index]
+        node.options = [*LIGHT, "--disk-key", key, *each[index], "--rebuild-directory"]
+        node.options += ["--seed", f"{HOST}:{seed.port}"] if index else []
+        node.start()
+
+    # Nobody has the address of the node that founds the new log.
+    wait_until("the forced recovery",
+               lambda: others[0].run_dog("cluster", "recover", "force", "--own-log", "--yes").returncode == 0)
+    cluster.wait_healthy()
+    assert contents(others[1], "vm") == {OLD}
+
+
+def test_a_bucket_is_not_served_from_an_older_catalog_and_comes_back_with_its_drive(cluster):
+    port, drives = cluster.ports[20], [cluster.directory / name for name in ("good", "dead")]
+    options = ["--disks-only", "--disk", drives[0], "--disk", drives[1], "--http-anonymous", "--http-port", port]
+    node, = cluster.start(1, *LIGHT, each=[options])
+    wait_until("the bucket", lambda: s3(port, "PUT", "/box") is not None)
+    photos = {f"/box/{number}": os.urandom(100_000) for number in range(12)}
+    assert all(s3(port, "PUT", path, photo) is not None for path, photo in photos.items())
+    node.kill()
+    if not list(drives[1].rglob("00??????00004000")):  # the first pages of the catalog
+        drives.reverse()
+    found = drives[1].rename(cluster.directory / "found")
+    node.start()
+    wait_until("the declaration", lambda: node.run_dog("cluster", "recover", "force", "--yes").returncode == 0)
+
+    wait_until("the salvage", lambda: node.run_dog("node", "md", "salvage", found).returncode == 0)
+    wait_until("the advice", lambda: "is not served" in codes(node))
+    assert node.run_dog("vdi", "read", ".http.catalog", 0, 4096).returncode != 0
+    node.dog("vdi", "loss", "--acknowledge", "--all", "--yes")
+    wait_until("the bucket", lambda: all(s3(port, "GET", path) == photo for path, photo in photos.items()))
+
+
 def test_a_drive_that_was_left_out_is_taken_back_without_a_loss(cluster):
     usual = ["--disks-only", "--disk", cluster.directory / "first"]
     late = ["--disk", cluster.directory / "second"]
