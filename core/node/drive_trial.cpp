@@ -31,8 +31,10 @@ void DriveTrial::on_request(Time now, NodeId from, peer::TrialRequest&& request,
   if (requesters_.size() >= max_trial_requesters) return;
   if (!running()) {
     failed_ = false;
+    // Without a data drive, new objects go to the data directory.
+    const bool has_drives = std::ranges::any_of(drives, takes_part_in_trial);
     for (const DiskStatus& drive : drives) {
-      if (!takes_part_in_trial(drive)) continue;
+      if (has_drives ? !takes_part_in_trial(drive) : drive.number != 0) continue;
       busy_.push_back(drive);
       DiskOp& write = out.emplace_back(trial_op(DiskOp::Kind::write, drive.number));
       write.slices.assign(request.payload.begin(), request.payload.end());
