@@ -270,10 +270,13 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
   if (!state.is_up(lost.id, lost.incarnation)) return {Status::not_found};
   if (lost.report) {
     if (state.level < storage_loss_level) return {Status::not_supported};
-    state.storage_losses[lost.id] = *lost.report;
+    const StorageLoss before = std::exchange(state.storage_losses[lost.id], *lost.report);
     if (lost.report->empty()) state.storage_losses.erase(lost.id);
     if (!lost.report->drive_since) state.declared_drives.erase(lost.id);
-    state.storage_lost_at[lost.id] = index;
+    // A restart makes the node report the same drives again.
+    if (before.missing.drives.empty() || before.missing != lost.report->missing ||
+        before.writes_through != lost.report->writes_through)
+      state.storage_lost_at[lost.id] = index;
     if (!lost.report->is_taken_back) return {};
     state.storage_lost_at.erase(lost.id);
     for (auto& [vid, record] : state.losses) record.noted_at = index;  // for another audit

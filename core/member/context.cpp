@@ -50,8 +50,12 @@ bool Context::ends_drive_loss(const cluster::Placement::Period& clean) const {
 
 bool Context::may_have_lost(Oid oid) const {
   if (!store.missing_since()) return false;
+  // A declaration names drives that were reported, so they were missing by the last report.
   const cluster::Vdi* vdi = state.find(oid.vid());
-  if (store.are_declared_lost() && vdi && vdi->created_index > state.declared_at) return false;
+  const auto reported = state.storage_lost_at.find(self);
+  if (store.are_declared_lost() && vdi && reported != state.storage_lost_at.end() &&
+      vdi->created_index > std::min(reported->second, state.declared_at))
+    return false;
   const auto history = placement.of(state, oid.vid()).history(state, oid);
   return history.empty() || !ends_drive_loss(history.front());
 }

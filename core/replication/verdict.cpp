@@ -207,6 +207,14 @@ bool all_heard(const Question& q) {
   return true;
 }
 
+// The node misses a drive, but was no replica of this object while it had that drive and the VDI existed.
+bool has_lost_nothing(const Question& q, const Answer& answer) {
+  return answer.version == Version{} && answer.blind_through != 0 &&
+         std::ranges::none_of(q.periods, [&](const Period& period) {
+           return answer.is_blind(period) && contains(period.acting, answer.from) && !over_before_the_disk(q, period);
+         });
+}
+
 // The object cannot be made of what has answered. A few strips are as lost as none, but only if an operator has given
 // up the others, and everybody else who may hold one has answered.
 Verdict too_few_left(const Question& q) {
@@ -218,17 +226,12 @@ Verdict too_few_left(const Question& q) {
         return {};
   }
   Verdict verdict;
-  if (given_up && (q.redundancy.coded() || std::ranges::all_of(q.answers, may_be_excluded)))
+  const auto adds_nothing = [&](const Answer& answer) {
+    return may_be_excluded(answer) || (q.declared_at != 0 && has_lost_nothing(q, answer));
+  };
+  if (given_up && (q.redundancy.coded() || std::ranges::all_of(q.answers, adds_nothing)))
     verdict.outcome = Verdict::Outcome::given_up;
   return verdict;
-}
-
-// The node has lost a drive, but was no replica of this object while it had that drive and the VDI existed.
-bool has_lost_nothing(const Question& q, const Answer& answer) {
-  return answer.declared_lost && answer.version == Version{} &&
-         std::ranges::none_of(q.periods, [&](const Period& period) {
-           return answer.is_blind(period) && contains(period.acting, answer.from) && !over_before_the_disk(q, period);
-         });
 }
 
 // The node was declared lost as a whole, and has returned without a drive. That drive is given up too.
@@ -247,7 +250,7 @@ std::optional<Question> with_drives_explained(const Question& q) {
   std::optional<Question> explained;
   for (std::size_t i = 0; i < q.answers.size(); ++i) {
     const bool is_given_up = was_given_up_with_drive(q, q.answers[i]);
-    if (!is_given_up && !has_lost_nothing(q, q.answers[i])) continue;
+    if (!is_given_up && !(q.answers[i].declared_lost && has_lost_nothing(q, q.answers[i]))) continue;
     if (!explained) explained = q;
     Answer& answer = explained->answers[i];
     answer.incomplete = answer.ruined = answer.declared_lost = is_given_up;

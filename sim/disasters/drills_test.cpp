@@ -112,13 +112,13 @@ class Drill {
     stage_.pass(seconds(4));
   }
   // Recovery is off, so that the history still has the time before.
-  void lose_drives_and_declare(const Nodes& nodes) {
+  void lose_drives(const Nodes& nodes) {
     node(0).order(cluster::SwitchRecovery{false});
     stage_.pass(seconds(1));
     for (const MachineId each : nodes) node(each).disconnect_drive(1);
     stage_.pass(seconds(4));
-    insist(client::DeclareLoss{.drives = client::missing_drives(state())});
   }
+  void declare_drives() { insist(client::DeclareLoss{.drives = client::missing_drives(state())}); }
   void snapshot() { insist(client::VdiSnapshot{image_.name, "s"}); }
   void drain(const Nodes& nodes) {
     for (const MachineId each : nodes) insist(client::NodeDrain{ids_[each], true});
@@ -349,17 +349,21 @@ TEST(LostIndex, ASecondLossDoesNotEndTheRecordOfTheFirst) {
   EXPECT_EQ(drill.result(), "");
 }
 
-TEST(LostDrives, HadNothingOfAnEntryThatIsCreatedAfterTheDeclaration) {
-  Drill drill({.gateways = 3, .drives = 2});
-  drill.write({0});
-  drill.lose_drives_and_declare({0, 1});
-  drill.snapshot();
-  drill.kill({1});
-  drill.start({1});
-  drill.write({1});
-  drill.expect_right({1});
-  EXPECT_FALSE(drill.has_record());
-  EXPECT_EQ(drill.result(), "");
+TEST(LostDrives, HadNothingOfAnEntryThatIsCreatedAfterTheirLoss) {
+  for (const bool declares_first : {true, false}) {
+    Drill drill({.gateways = 3, .drives = 2});
+    drill.write({0});
+    drill.lose_drives({0, 1});
+    if (declares_first) drill.declare_drives();
+    drill.snapshot();
+    drill.kill({0, 1});
+    drill.start({0, 1});
+    if (!declares_first) drill.declare_drives();
+    drill.write({1});
+    drill.expect_right({1});
+    EXPECT_FALSE(drill.has_record()) << declares_first;
+    EXPECT_EQ(drill.result(), "");
+  }
 }
 
 constexpr std::uint64_t petabyte = std::uint64_t{1} << 50;
