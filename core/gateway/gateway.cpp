@@ -478,8 +478,12 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
   const std::uint64_t id = at->second;
   Pending& p = *pending_.find(id);
   if (p.where != Pending::Where::forwarded || p.sent_to != from) return;
+  // A read that was sent before an upgrade does not say that it is a client's, and may have met a new, hidden snapshot.
+  const bool met_hidden = reply.status == Status::not_found && p.is_of_client() &&
+                          p.request.kind == IoRequest::Kind::read && state_.hidden().contains(p.request.vid) &&
+                          !is_of_deleted_snapshot(state_, p.request);
   // Without a lease this node may have been removed, which closes a named holder's connection instead of failing it.
-  if (reply.status == Status::stale || reply.status == Status::unavailable ||
+  if (reply.status == Status::stale || reply.status == Status::unavailable || met_hidden ||
       (reply.status == Status::locked && !serving_)) {
     // It does not own the disk (any more, or yet), or has no memory for the request: try again soon.
     p.again_at = now + retry_interval;
