@@ -280,12 +280,16 @@ TEST(TwoLosses, AStripThatSurvivedTheFirstIsSalvagedAfterTheSecond) {
   });
 }
 
-TEST(TwoLosses, ASalvageIsRefusedWhileTheSecondIsNotDeclared) {
-  Drill drill({.gateways = 2, .copies = 1});
+void lose_first_node(Drill& drill) {
   drill.write({0});
   drill.kill({0});
   drill.declare({0});
   drill.rest();
+}
+
+TEST(TwoLosses, ASalvageIsRefusedWhileTheSecondIsNotDeclared) {
+  Drill drill({.gateways = 2, .copies = 1});
+  lose_first_node(drill);
   drill.kill({1});
   EXPECT_NE(drill.refusal_of_salvage(1, 2).find("declare them lost"), std::string::npos);
   drill.declare({1});
@@ -419,10 +423,7 @@ TEST(FullDrive, AFirstWriteThatIsRefusedLeavesNothingToLose) {
 
 TEST(FullDrive, ASalvageLeavesTheReserveAloneAndSucceedsWhenThereIsSpace) {
   Drill drill({.gateways = 3, .copies = 1});
-  drill.write({0});
-  drill.kill({0});
-  drill.declare({0});
-  drill.rest();
+  lose_first_node(drill);
   drill.fill_drive(1);
   EXPECT_NE(drill.refusal_of_salvage(0, 1).find("free some"), std::string::npos);
   drill.free_drive(1);

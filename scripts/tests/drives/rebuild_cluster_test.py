@@ -136,6 +136,7 @@ def test_a_bucket_is_not_served_from_an_older_catalog_and_comes_back_with_its_dr
     assert node.run_dog("vdi", "read", ".http.catalog", 0, 4096).returncode != 0
     node.dog("vdi", "loss", "--acknowledge", "--all", "--yes")
     wait_until("the bucket", lambda: all(s3(port, "GET", path) == photo for path, photo in photos.items()))
+    node.dog("catalog", "check")
 
 
 def test_a_drive_that_was_left_out_is_taken_back_without_a_loss(cluster):
