@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "core/api/protocol.hpp"
+#include "core/base/service_names.hpp"
 #include "core/cluster/state.hpp"
 #include "core/cluster/vdi_name.hpp"
-#include "core/services/host/names.hpp"
 
 namespace sd::client {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "core/base/service_names.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/perform.hpp"
-#include "core/cluster/quota.hpp"
 #include "core/cluster/state.hpp"
 
 namespace sd::cluster {
@@ -120,7 +120,7 @@ bool is_revised(const State& state, const Vdi& snapshot) {
 }
 
 bool is_held_catalog(const State& state, const Vdi& vdi) {
-  return vdi.frozen == 0 && is_catalog_vdi(vdi.name) && doubt_of(state, vdi) == Doubt::older;
+  return vdi.frozen == 0 && doubt_of(state, vdi) == Doubt::older && services::is_catalog_vdi(vdi.name);
 }
 
 Objection doubt_objection(const State& state, const Vdi& vdi) {

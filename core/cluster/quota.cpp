@@ -25,14 +25,6 @@ bool is_service_vdi(std::string_view name) {
   return std::ranges::any_of(prefixes, [&](std::string_view prefix) { return name.starts_with(prefix); });
 }
 
-bool is_catalog_vdi(std::string_view name) {
-  constexpr std::string_view prefixes[] = {".http.", ".fs.."}, suffix = "catalog";
-  return name.ends_with(suffix) && std::ranges::any_of(prefixes, [&](std::string_view prefix) {
-           return name.starts_with(prefix) &&
-                  name.find_first_not_of("0123456789.", prefix.size()) == name.size() - suffix.size();
-         });
-}
-
 std::uint64_t counted_bytes(const Vdi& vdi, std::string_view name) {
   if (is_in_trash(name) || name.starts_with(".mirror/")) return 0;
   return is_service_vdi(name) ? vdi.charged : vdi.size;

@@ -12,7 +12,6 @@ using PoolBytes = std::map<PoolId, std::uint64_t>;
 // S3, Swift and NFS keep their data in huge sparse VDIs, which count with Vdi::charged instead of their size.
 // So do the saved and staged copies of these.
 bool is_service_vdi(std::string_view name);
-bool is_catalog_vdi(std::string_view name);  // one that S3 or NFS serves from
 // What the VDI counts with under this name.
 std::uint64_t counted_bytes(const Vdi& vdi, std::string_view name);
 

@@ -32,11 +32,6 @@ bool is_refused_write(const cluster::Vdi& vdi, const IoRequest& request) {
   return vdi.read_only && request.is_change() && !SD_BUG(mirror_target_writable);
 }
 
-// Such an entry stays for its heirs, and loses whatever they do not share. It can still be checked.
-bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& request) {
-  return request.kind != IoRequest::Kind::check && !request.of_heir && state.hidden().contains(request.vid) &&
-         state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
-}
 // Such a gateway drops its clients' requests as soon as it finds out, and the clients may have been replaced by now.
 bool was_removed(const cluster::State& state, NodeId gateway, bool has_restarted) {
   if (SD_BUG(keep_clients_when_removed) || SD_BUG(carry_out_late) || SD_BUG(number_is_disk)) return false;
@@ -478,12 +473,9 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
   const std::uint64_t id = at->second;
   Pending& p = *pending_.find(id);
   if (p.where != Pending::Where::forwarded || p.sent_to != from) return;
-  // A read that was sent before an upgrade does not say that it is a client's, and may have met a new, hidden snapshot.
-  const bool met_hidden = reply.status == Status::not_found && p.is_of_client() &&
-                          p.request.kind == IoRequest::Kind::read && state_.hidden().contains(p.request.vid) &&
-                          !is_of_deleted_snapshot(state_, p.request);
+  if (p.is_of_client() && is_mistaken_for_heir(state_, p.request, reply.status)) reply.status = Status::stale;
   // Without a lease this node may have been removed, which closes a named holder's connection instead of failing it.
-  if (reply.status == Status::stale || reply.status == Status::unavailable || met_hidden ||
+  if (reply.status == Status::stale || reply.status == Status::unavailable ||
       (reply.status == Status::locked && !serving_)) {
     // It does not own the disk (any more, or yet), or has no memory for the request: try again soon.
     p.again_at = now + retry_interval;

@@ -89,6 +89,27 @@ TEST_F(GatewayTest, WhatWasReadOfASnapshotThatIsDeletedMeanwhileIsNotShown) {
   EXPECT_EQ(fx_.done.at(0).status, Status::not_found);
 }
 
+TEST_F(GatewayTest, AReadThatTheOwnerMistookForAnHeirsIsSentAgain) {
+  owned_by(other, 10);
+  IoRequest read = write_request();
+  read.kind = IoRequest::Kind::read;
+  gateway_.submit(now_, 1, std::move(read), fx_);
+  const std::uint64_t number = sent().at(0).id;
+
+  // A live clone: the VDI continues in a new entry, and the old one becomes a hidden snapshot.
+  cluster::Vdi &frozen = state_.vdis[vid], &successor = state_.vdis[vid + 1] = frozen;
+  successor.vid = vid + 1;
+  successor.created_index = 20;
+  frozen.known_as = frozen.frozen = 20;
+  frozen.hidden = frozen.sealed = true;
+  state_.lookup.add(frozen);
+  state_.lookup.add(successor);
+  gateway_.on_reply(now_, other, peer::GatewayReply{number, Status::not_found, {}}, fx_);
+  EXPECT_TRUE(fx_.done.empty());
+  pass(seconds(1));
+  EXPECT_EQ(sent().size(), 1U);
+}
+
 TEST_F(GatewayTest, AnOwnerThatIsOneAgainIsAskedAnew) {
   owned_by(other, 10);
   gateway_.submit(now_, 1, write_request(), fx_);

@@ -1,10 +1,22 @@
 #include "core/gateway/sharing_rules.hpp"
 
+#include "core/base/sim_bug.hpp"
+
 namespace sd {
 
 bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoRequest::Kind kind) {
   if (kind == IoRequest::Kind::fill) return vdi.successor != 0 || state.level >= layers_level;
   return (kind == IoRequest::Kind::adopt || kind == IoRequest::Kind::refill) && vdi.successor != 0;
+}
+
+bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& request) {
+  return request.kind != IoRequest::Kind::check && !request.of_heir && state.hidden().contains(request.vid) &&
+         state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
+}
+
+bool is_mistaken_for_heir(const cluster::State& state, const IoRequest& request, Status reply) {
+  return reply == Status::not_found && request.kind == IoRequest::Kind::read && state.hidden().contains(request.vid) &&
+         !is_of_deleted_snapshot(state, request);
 }
 
 Status verify_sharing(const cluster::State& state, const IoRequest& request, bool of_client, std::uint64_t sent_at) {

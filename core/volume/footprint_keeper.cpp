@@ -27,15 +27,16 @@ void FootprintKeeper::tick() {
 }
 
 std::optional<cluster::GrowFootprint> FootprintKeeper::advance() {
-  for (const auto& [index, op] : std::exchange(held_, {})) write(index, op);
-  cluster::GrowFootprint wanted{entry().disk()};
-  for (const auto& [index, op] : held_)
-    wanted.objects.add(index - index % cluster::footprint_step, index | (cluster::footprint_step - 1));
-  wanted.completes = survey_ && advance_survey() && entry().footprint_is != cluster::FootprintIs::complete;
-  if (wanted.completes) wanted.objects.add(survey_->found);
+  if (std::exchange(checked_at_, context_.state.applied) != context_.state.applied)
+    for (const auto& [index, op] : std::exchange(held_, {})) write(index, op);
+  const bool completes = survey_ && advance_survey() && entry().footprint_is != cluster::FootprintIs::complete;
   const bool is_in_flight = context_.now < retry_at_ && !entry().footprint.covers(proposed_.objects);
   const bool is_repeat = context_.now < retry_at_ && held_.empty() && proposed_.completes;
-  if ((held_.empty() && !wanted.completes) || is_in_flight || is_repeat) return {};
+  if ((held_.empty() && !completes) || is_in_flight || is_repeat) return {};
+  cluster::GrowFootprint wanted{.disk = entry().disk(), .completes = completes};
+  for (const auto& [index, op] : held_)
+    wanted.objects.add(index - index % cluster::footprint_step, index | (cluster::footprint_step - 1));
+  if (completes) wanted.objects.add(survey_->found);
   retry_at_ = context_.now + seconds(1);
   return proposed_ = std::move(wanted);
 }

@@ -41,6 +41,7 @@ class FootprintKeeper {
   replication::Context& context_;
   replication::ObjectLog& objects_;
   std::vector<std::pair<std::uint32_t, std::uint64_t>> held_;  // entries, and their operations
+  std::uint64_t checked_at_ = 0;  // log index at which they were last compared with the footprint
   std::optional<Survey> survey_;
   cluster::GrowFootprint proposed_;
   Time retry_at_ = 0;

@@ -2,7 +2,7 @@
 #pragma once
 #include <array>
 
-#include "core/services/host/names.hpp"
+#include "core/base/service_names.hpp"
 #include "proptests/services/volume.hpp"
 #include "runtime/services/host/host.hpp"
 

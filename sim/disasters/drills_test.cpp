@@ -78,8 +78,12 @@ class Drill {
 
   void grow_and_await_footprint(std::uint64_t size) {
     insist(client::VdiResize{image_.name, size});
+    await_footprint();
+  }
+  cluster::ObjectRanges await_footprint() {
     begin_reads();
     stage_.await([&] { return vdi().footprint_is == cluster::FootprintIs::complete ? "" : "no survey ends"; });
+    return vdi().footprint;
   }
   // Of the VDI's own entry.
   bool has_record() { return loss_of(state(), vdi().vid) != nullptr; }
@@ -477,6 +481,21 @@ TEST(LostMajority, ANodeThatWasAwayDoesNotShowThatTheOthersWroteNothing) {
     drill.expect_wrong(0);
     return drill.result();
   });
+}
+
+TEST(LostMajority, WhatItWroteBeyondTheKeptFootprintIsFoundByASurvey) {
+  Drill drill({.copies = 3, .objects = cluster::footprint_step + 1, .size = petabyte});
+  drill.write({0}, 1);
+  drill.kill({0, 1});
+  drill.write({0});
+  drill.kill({2, 3, 4});
+  drill.start({1});
+  drill.replace_log(1);
+  drill.start({0, 2, 3, 4});
+  drill.rest();
+  EXPECT_TRUE(drill.await_footprint().covers(cluster::footprint_step));
+  drill.expect_right({0});
+  EXPECT_EQ(drill.result(), "");
 }
 
 }  // namespace drills_test

@@ -1,8 +1,8 @@
 // dog's end of the admin channel of S3 and NFS (runtime/services/host/service.hpp).
 #pragma once
 #include "apps/dog/commands.hpp"
+#include "core/base/service_names.hpp"
 #include "core/services/host/holder.hpp"
-#include "core/services/host/names.hpp"
 
 namespace sd::dog {
 

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "core/base/service_names.hpp"
 #include "core/base/time.hpp"
 #include "core/services/host/holder.hpp"
-#include "core/services/host/names.hpp"
 
 namespace sd::services {
 

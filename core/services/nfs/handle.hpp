@@ -6,8 +6,8 @@
 #include <span>
 #include <string>
 
+#include "core/base/service_names.hpp"
 #include "core/base/sip_hash.hpp"
-#include "core/services/host/names.hpp"
 
 namespace sd::nfs {
 

@@ -17,7 +17,7 @@
 #include <string_view>
 #include <vector>
 
-#include "core/services/host/names.hpp"
+#include "core/base/service_names.hpp"
 #include "core/services/nfs/export.hpp"
 
 namespace sd::nfs {

@@ -2,7 +2,7 @@
 #pragma once
 #include <nlohmann/json.hpp>
 
-#include "core/services/host/names.hpp"
+#include "core/base/service_names.hpp"
 #include "runtime/services/catalog/catalog.hpp"
 #include "runtime/services/env/environment.hpp"
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "core/services/host/names.hpp"
+#include "core/base/service_names.hpp"
 #include "core/services/http/date.hpp"
 #include "core/services/http/headers.hpp"
 #include "core/services/s3/acl.hpp"

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "core/services/host/names.hpp"
+#include "core/base/service_names.hpp"
 #include "runtime/backup/vdi_client.hpp"
 
 namespace sd::rescue {

@@ -23,6 +23,12 @@ inline std::string vdi_name(std::string_view prefix, CatalogId catalog, std::str
 inline std::string catalog_vdi(std::string_view prefix, CatalogId catalog) {
   return vdi_name(prefix, catalog, "catalog");
 }
+inline bool is_catalog_vdi(std::string_view name) {
+  if (!name.starts_with(s3_prefix) && !name.starts_with(nfs_prefix)) return false;
+  for (CatalogId catalog = first_catalog; catalog < max_catalogs; ++catalog)
+    if (name == catalog_vdi(s3_prefix, catalog) || name == catalog_vdi(nfs_prefix, catalog)) return true;
+  return false;
+}
 // While this VDI exists, no node holds a catalog of the service.
 inline std::string offline_vdi(std::string_view prefix) { return std::string(prefix) + "offline"; }
 
