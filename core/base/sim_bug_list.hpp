@@ -177,6 +177,7 @@
   X(absent_node_vouches, "a lost node that rejoins is a witness, although the others could have served without it")   \
   X(salvage_skips_remains, "a salvage ignores the remains that the drive holds of an earlier loss")                   \
   X(excluded_copy_is_lost, "after a loss, recovery overwrites the blocks that an excluded replica has kept")          \
+  X(first_write_meets_return, "the first write to a lost entry overwrites a copy that has returned while it waited")  \
   X(footprint_stays, "an owner writes an entry of the index that the footprint in the log does not cover")            \
   X(copy_doubted_blocks, "a child copies blocks that may be older from its snapshot, and records nothing")            \
   X(conversion_drops_loss, "a conversion copies blocks that may be older, and the record of them goes")               \

@@ -205,6 +205,7 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   state.declared_drives.erase(forget.id);
   state.drive_lost_at.erase(forget.id);
   state.storage_lost_at.erase(forget.id);
+  state.drives_missed_at.erase(forget.id);
   remove_attachments_at(state, forget.id);
   state.outcomes.forget(forget.id);
   end_locks_of_absent(state, index);
@@ -273,6 +274,8 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
     const StorageLoss before = std::exchange(state.storage_losses[lost.id], *lost.report);
     if (lost.report->empty()) state.storage_losses.erase(lost.id);
     if (!lost.report->drive_since) state.declared_drives.erase(lost.id);
+    const auto is_news = [&](const MissingDrive& each) { return std::ranges::count(before.missing.drives, each) == 0; };
+    if (std::ranges::any_of(lost.report->missing.drives, is_news)) state.drives_missed_at[lost.id] = index;
     // A restart makes the node report the same drives again.
     if (before.missing.drives.empty() || before.missing != lost.report->missing ||
         before.writes_through != lost.report->writes_through)

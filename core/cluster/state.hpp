@@ -90,9 +90,10 @@ class State {
   std::map<Vid, LossRecord> losses;
   std::uint64_t revised_at = 0;  // no Vdi::revised_at is later
   LostChanges lost_changes = LostChanges::none;
-  std::map<NodeId, std::uint64_t> drive_lost_at;    // log index of each member's last LoseDisk
-  std::map<NodeId, std::uint64_t> storage_lost_at;  // that of its last report of a loss, unless the drives are back
-  std::vector<NodeId> former_members;               // the latest ones: their data directories can be salvaged
+  std::map<NodeId, std::uint64_t> drive_lost_at;     // log index of each member's last LoseDisk
+  std::map<NodeId, std::uint64_t> storage_lost_at;   // that of its last report of a loss, unless the drives are back
+  std::map<NodeId, std::uint64_t> drives_missed_at;  // that of the first report with all its missing drives
+  std::vector<NodeId> former_members;                // the latest ones: their data directories can be salvaged
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
@@ -217,6 +218,7 @@ class State {
     f.at(87).map(s.drive_lost_at, limits::max_members);
     f.at(88).list(s.former_members, limits::max_members);
     f.at(89).map(s.storage_lost_at, limits::max_members);
+    f.at(90).map(s.drives_missed_at, limits::max_members);
     if (f.level >= next_level) f.at(1000)(s.level_since);
   }
 };

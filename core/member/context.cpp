@@ -48,14 +48,16 @@ bool Context::ends_drive_loss(const cluster::Placement::Period& clean) const {
          clean.record.log_index > *store.missing_since();
 }
 
+// A declaration names drives that were reported, so they were missing by then.
+bool Context::is_newer_than_lost_drives(Vid vid) const {
+  const cluster::Vdi* vdi = state.find(vid);
+  const auto reported = state.drives_missed_at.find(self);
+  return store.are_declared_lost() && vdi && reported != state.drives_missed_at.end() &&
+         vdi->created_index > std::min(reported->second, state.declared_at);
+}
+
 bool Context::may_have_lost(Oid oid) const {
-  if (!store.missing_since()) return false;
-  // A declaration names drives that were reported, so they were missing by the last report.
-  const cluster::Vdi* vdi = state.find(oid.vid());
-  const auto reported = state.storage_lost_at.find(self);
-  if (store.are_declared_lost() && vdi && reported != state.storage_lost_at.end() &&
-      vdi->created_index > std::min(reported->second, state.declared_at))
-    return false;
+  if (!store.missing_since() || is_newer_than_lost_drives(oid.vid())) return false;
   const auto history = placement.of(state, oid.vid()).history(state, oid);
   return history.empty() || !ends_drive_loss(history.front());
 }

@@ -145,7 +145,8 @@ struct Context {
     const cluster::Vdi* vdi = state.find(vid_at(of_one_vdi.begin));
     return blind_through(vdi ? vdi->pool : cluster::default_pool, of_one_vdi, stored);
   }
-  bool may_have_lost(Oid oid) const;  // with a drive
+  bool may_have_lost(Oid oid) const;              // with a drive
+  bool is_newer_than_lost_drives(Vid vid) const;  // so it had nothing on them
   // Whether every object was redundant in this period, and that began after this node had lost a drive.
   bool ends_drive_loss(const cluster::Placement::Period& clean) const;
   // The log index of the last epoch with an earlier incarnation of this node, or else of the first one that counts.

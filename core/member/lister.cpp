@@ -44,8 +44,9 @@ void reply_with_list(Context& context, ListJob& job) {
   if (job.walk != 0) return context.pages.push_back(std::move(job));
   Reply reply = context.reply_to(job.request, job.status, std::nullopt);
   if (job.status == Status::ok) {
-    job.listing.blind_through = context.blind_through(ObjectRange::of(job.request.vid), false);
-    if (context.store.are_declared_lost()) reply.cause = Reply::Cause::drives_declared_lost;
+    const bool has_all = context.is_newer_than_lost_drives(job.request.vid);
+    job.listing.blind_through = context.blind_through(ObjectRange::of(job.request.vid), has_all);
+    if (context.store.are_declared_lost() && !has_all) reply.cause = Reply::Cause::drives_declared_lost;
     for (peer::Listed& object : job.listing.objects)  // only peering can tell what these versions are worth
       if (context.blind_through(ObjectRange::of(object.oid), true) != 0) object.version = {};
     reply.payload.push_back(context.pool.copy_of(peer::encode_listing(job.listing)));

@@ -1,5 +1,7 @@
 #include "core/node/drive_salvage.hpp"
 
+#include "core/cluster/footprint.hpp"
+
 #include <algorithm>
 
 #include "core/base/loss_note.hpp"
@@ -79,6 +81,13 @@ bool DriveSalvage::may_fill(Oid oid) const {
   return loss && oid.is_data() && loss->ranges.has_declared(oid.index());
 }
 
+// Only the end of the log that a forced recovery has lost knew that this part of the entry was in use.
+bool DriveSalvage::is_unknown(Oid oid) const {
+  const cluster::Vdi* vdi = state_.find(oid.vid());
+  return vdi && !vdi->deleting && vdi->created_index <= state_.replaced_log.index && oid.is_data() &&
+         oid.index() < vdi->objects() && !cluster::possible_objects(*vdi).covers(oid.index());
+}
+
 std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
   constexpr std::size_t looks_at_once = 4096;
   const std::vector<Oid> objects = drives_.visitor()->objects_from(next_, looks_at_once);
@@ -86,6 +95,7 @@ std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
   const cluster::Member* self = state_.member(self_);
   for (const Oid oid : objects) {
     next_ = {oid.value + 1};
+    if (!oid.is_remains() && is_unknown(oid)) ++unknown_;
     if (!may_fill(oid.original()) || (oid.is_remains() && drives_.visitor()->holds(oid.original()))) continue;
     if (!self || !is_in_pool(state_.pools.at(state_.find(oid.vid())->pool), *self)) {
       ++of_other_pools_;
@@ -135,6 +145,9 @@ std::vector<cluster::CommandBody> DriveSalvage::announce() {
   const std::string kept = std::to_string(status_.objects) + " of its objects were offered to fill lost data";
   status_.state = DiskStatus::State::gone;
   status_.why = kept;
+  if (unknown_ > 0)
+    refuse(kept + "; " + std::to_string(unknown_) +
+           " more cannot be used, because only the lost cluster log knew their part of the VDI: keep the drive");
   if (of_other_pools_ > 0)
     refuse(kept + "; salvage the other " + std::to_string(of_other_pools_) + " at a node of their pool");
   if (failed_ > 0) refuse(kept + "; others could not be read");

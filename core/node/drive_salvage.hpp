@@ -57,6 +57,7 @@ class DriveSalvage {
   void refuse(std::string why);
   bool is_of_this_cluster();
   [[nodiscard]] bool may_fill(Oid oid) const;
+  [[nodiscard]] bool is_unknown(Oid oid) const;
   std::optional<peer::ObjectRequest> next_request();
   std::vector<cluster::CommandBody> announce();
 
@@ -72,8 +73,8 @@ class DriveSalvage {
   bool in_flight_ = false;
   bool is_deferred_ = false;  // until the next tick
   Time retry_at_ = 0;
-  std::uint64_t failed_ = 0, without_space_ = 0, of_other_pools_ = 0;  // objects
-  std::map<Vid, std::uint64_t> to_announce_;                           // log index at which the last object was kept
+  std::uint64_t failed_ = 0, without_space_ = 0, of_other_pools_ = 0, unknown_ = 0;  // objects
+  std::map<Vid, std::uint64_t> to_announce_;  // log index at which the last object was kept
 };
 
 }  // namespace sd

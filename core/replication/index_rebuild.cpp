@@ -51,8 +51,7 @@ ActingSet IndexRebuild::next_step() {
     if (const auto older = older_entry(); older && older->kind == IndexEntry::Kind::own) {
       add(*older);
     } else if (strips == 0 && !possible_.covers(oid().index()) && older.value_or(IndexEntry{}) == IndexEntry{}) {
-      entries_.append(limits::index_entry_size, '\0');
-      ++next_;
+      ++next_;  // zeros at the end are not written: a survey would take their pages for used
     } else if (std::popcount(strips) < context_.data_redundancy.data) {
       add_unlisted(older, strips != 0);
     } else if (needs_strip_maps()) {
@@ -211,6 +210,7 @@ void IndexRebuild::add(IndexEntry entry) {
   const bool shows_ancestors = entry.kind == IndexEntry::Kind::none ? shared_pieces() != 0 : entry.missing != 0;
   entry.doubted = context_.state.declared_at != 0 && (shows_ancestors || entry.awaited != no_node);
   if (entry.doubted) (entry.kind == IndexEntry::Kind::lost ? losses_.lost : losses_.older).add(oid().index());
+  entries_.resize(next_ % limits::index_entries_per_object * limits::index_entry_size);
   Writer writer(entries_);
   entry.encode(writer, context_.vid);
   ++next_;

@@ -83,6 +83,15 @@ void ObjectLog::trim(const std::function<bool(Oid)>& is_needed) {
   }
 }
 
+void ObjectLog::abandon(Oid oid) {
+  Object* object = find(oid);
+  if (!object) return;
+  for (const std::uint64_t id : std::exchange(object->writes, {})) context_.finish(id, Status::not_found);
+  for (const std::uint64_t id : std::exchange(object->parked, {})) context_.finish(id, Status::not_found);
+  fail_waiting(*object, Status::not_found);
+  forget(oid);
+}
+
 void ObjectLog::begin(Oid oid) {
   if (find(oid)) return;
   Object& object = get(oid);

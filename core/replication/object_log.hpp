@@ -42,6 +42,8 @@ class ObjectLog final : private Queues {
   void begin(Oid oid);
   // What is known of an object that is to be removed at its members, and may begin anew. False: something is under way.
   bool forget(Oid oid);
+  // Likewise, right after on_generation(): its operations end with not_found, and no peering changes its copies.
+  void abandon(Oid oid);
   // The round in which an object begins that is not known here.
   std::uint32_t first_round() const { return forgotten_round_; }
   // Another ObjectLog of this generation has to begin in this round.

@@ -34,8 +34,8 @@ std::optional<cluster::GrowFootprint> FootprintKeeper::advance() {
   const bool is_repeat = context_.now < retry_at_ && held_.empty() && proposed_.completes;
   if ((held_.empty() && !completes) || is_in_flight || is_repeat) return {};
   cluster::GrowFootprint wanted{.disk = entry().disk(), .completes = completes};
-  for (const auto& [index, op] : held_)
-    wanted.objects.add(index - index % cluster::footprint_step, index | (cluster::footprint_step - 1));
+  for (const auto& [index, op] : held_)  // whole pages, as a survey finds them
+    wanted.objects.add(index - index % ObjectMap::page_entries, index | (ObjectMap::page_entries - 1));
   if (completes) wanted.objects.add(survey_->found);
   retry_at_ = context_.now + seconds(1);
   return proposed_ = std::move(wanted);

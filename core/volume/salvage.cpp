@@ -57,9 +57,8 @@ Salvage::Salvage(const LossNote& note, std::span<const Remains> remains, const e
 
 // Remains from an earlier loss say nothing about the writes of this one.
 bool Salvage::is_vouched(const Remains& each) const {
-  return SD_BUG(any_copy_ends_loss) ||
-         ((each.note.since == note_.since || note_.of_entry) && each.note.own.since != note_.since &&
-          note_.awaited.vouch_for(each.note.holder, each.version));
+  return SD_BUG(any_copy_ends_loss) || (each.note.since == note_.since && each.note.own.since != note_.since &&
+                                        note_.awaited.vouch_for(each.note.holder, each.version));
 }
 
 bool Salvage::is_latest(Version version) const {

@@ -45,6 +45,14 @@ TEST_F(SalvageTest, TheNewestCopyFillsAndOnlyAnAwaitedOneEndsTheLoss) {
   EXPECT_EQ(fill_of(0), "b!");
 }
 
+TEST_F(SalvageTest, ACopyFromAnEarlierLossFillsButDoesNotEndThisOne) {
+  add('a', at(2), at(2)).note = {.holder = 7, .since = note.since - 1, .own = {}};
+  for (const bool of_entry : {false, true}) {
+    note.of_entry = of_entry;
+    EXPECT_EQ(fill_of(0), "a") << of_entry;
+  }
+}
+
 TEST_F(SalvageTest, AnOlderCopyDoesNotUndoAFillWhoseRemainsHaveGone) {
   add('a', at(2), at(2));
   note.filled = {at(3), Blocks{1}};

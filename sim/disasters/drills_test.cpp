@@ -15,6 +15,8 @@ namespace drills_test {
 
 using Nodes = std::vector<MachineId>;
 
+constexpr std::uint32_t footprint_step = limits::block_size / limits::index_entry_size;  // a page of the index
+
 struct Layout {
   std::uint32_t nodes = 5, gateways = 0, copies = 2, data_strips = 1, objects = 24, drives = 1;
   std::uint64_t size = 0;  // of the VDI; 0: that of the objects
@@ -51,8 +53,8 @@ class Drill {
   void set_grace(std::uint32_t ms) { stage_.main().serving().front()->order(cluster::SetGrace{ms}); }
 
   // Each of these used_blocks, in every object, with a flush.
-  void write(std::initializer_list<std::size_t> blocks, std::uint32_t objects = UINT32_MAX) {
-    for (std::size_t object = 0; object < std::min(objects, stage_.plan.objects); ++object)
+  void write(std::initializer_list<std::size_t> blocks, std::uint32_t objects = UINT32_MAX, std::uint32_t from = 0) {
+    for (std::size_t object = from; object < std::min(objects, stage_.plan.objects); ++object)
       for (const std::size_t block : blocks) {
         const std::size_t first = object * cells_per_object + 2 * block;
         std::string data;
@@ -87,6 +89,7 @@ class Drill {
   }
   // Of the VDI's own entry.
   bool has_record() { return loss_of(state(), vdi().vid) != nullptr; }
+  bool has_unreadable() { return has_record() && !loss_of(state(), vdi().vid)->ranges.lost.empty(); }
   std::uint64_t recorded_bytes() {
     const cluster::LossRecord* record = loss_of(state(), vdi().vid);
     return record ? record->bytes.unreadable + record->bytes.older : 0;
@@ -116,13 +119,20 @@ class Drill {
     stage_.pass(seconds(4));
   }
   // Recovery is off, so that the history still has the time before.
-  void lose_drives(const Nodes& nodes) {
+  void lose_drives(const Nodes& nodes, std::uint8_t number = 1) {
     node(0).order(cluster::SwitchRecovery{false});
     stage_.pass(seconds(1));
-    for (const MachineId each : nodes) node(each).disconnect_drive(1);
+    for (const MachineId each : nodes) node(each).disconnect_drive(number);
     stage_.pass(seconds(4));
   }
-  void declare_drives() { insist(client::DeclareLoss{.drives = client::missing_drives(state())}); }
+  void take_back(MachineId machine, std::uint8_t number) {
+    kill({machine});
+    node(machine).take_drive_back(number);
+    start({machine});
+  }
+  void declare_drives(bool damaged = false) {
+    insist(client::DeclareLoss{.drives = client::missing_drives(state()), .damaged = damaged});
+  }
   void snapshot() { insist(client::VdiSnapshot{image_.name, "s"}); }
   void drain(const Nodes& nodes) {
     for (const MachineId each : nodes) insist(client::NodeDrain{ids_[each], true});
@@ -164,6 +174,19 @@ class Drill {
       stage_.main().send(*stage_.main().serving().front(), client::VdiRead{image_.name, offset_of(cell), cell_bytes},
                          [](const Reply&) {});
     stage_.pass(seconds(2));
+  }
+
+  // Of the last block, likewise.
+  void begin_writes() {
+    for (std::size_t cell = cells_per_object - 2; cell < image_.cells.size(); cell += cells_per_object) {
+      std::string data;
+      for (Cell& each : std::span(image_.cells).subspan(cell, 2))
+        data += bytes_of(each.history.emplace_back(++last_stamp_));
+      stage_.main().send(
+          *stage_.main().serving().front(), client::VdiWrite{image_.name, offset_of(cell), true, {}},
+          [](const Reply&) {}, data);
+    }
+    stage_.pass(seconds(10));
   }
 
   MachineId first_holder(const std::function<bool(Oid)>& is_wanted) {
@@ -340,6 +363,22 @@ TEST(LostIndex, OneThatWasNeverWrittenHidesNothingOnceItsNodesReturn) {
   }
 }
 
+// The survivor alone is too few for a write, so the first writes of the lost entries are in flight when a node returns.
+TEST(LostIndex, AFirstWriteThatWaitsDestroysNoStripThatReturns) {
+  expect_only_with_bug(SimBug::first_write_meets_return, [] {
+    Drill drill({.data_strips = 2, .objects = 6});
+    drill.write({0});
+    drill.kill({0, 2, 3, 4});
+    drill.replace_log(1);
+    drill.declare({0, 2, 3, 4});
+    drill.begin_writes();
+    for (const MachineId each : {0, 3, 4}) drill.start({each});
+    drill.rest();
+    drill.expect_right({0});
+    return drill.result();
+  });
+}
+
 TEST(LostIndex, ASecondLossDoesNotEndTheRecordOfTheFirst) {
   Drill drill({.nodes = 7, .copies = 1});
   drill.write({0});
@@ -374,6 +413,19 @@ TEST(LostDrives, HadNothingOfAnEntryThatIsCreatedAfterTheirLoss) {
   }
 }
 
+TEST(LostDrives, OneThatIsTakenBackDoesNotMakeTheLossOfAnotherLookLater) {
+  Drill drill({.nodes = 1, .copies = 1, .drives = 3});
+  drill.write({0});
+  drill.lose_drives({0}, 1);
+  drill.lose_drives({0}, 2);
+  drill.snapshot();
+  drill.take_back(0, 1);
+  drill.declare_drives(true);
+  drill.begin_reads();
+  EXPECT_FALSE(drill.has_unreadable());
+  EXPECT_EQ(drill.result(), "");
+}
+
 constexpr std::uint64_t petabyte = std::uint64_t{1} << 50;
 
 // Both storage nodes with the index are lost, and so are some objects.
@@ -399,7 +451,7 @@ TEST(LostIndex, OfAThinPetabyteCostsOnlyWhatWasInUse) {
     for (const std::uint32_t objects : {21U, 22U}) {  // in one of these, the last object is lost too
       Drill drill({.gateways = 2, .copies = 1, .objects = objects, .size = petabyte});
       drill.write({0});
-      wrong += lose_the_index(drill, cluster::footprint_step);
+      wrong += lose_the_index(drill, footprint_step);
     }
     return wrong;
   });
@@ -409,7 +461,7 @@ TEST(LostIndex, WhatWasWrittenBeforeAVdiHadAFootprintIsFoundByASurvey) {
   Drill drill({.gateways = 2, .copies = 1});
   drill.write({0});
   drill.grow_and_await_footprint(petabyte);
-  EXPECT_EQ(lose_the_index(drill, 2 * cluster::footprint_step), "");
+  EXPECT_EQ(lose_the_index(drill, 2 * footprint_step), "");
 }
 
 TEST(FullDrive, AFirstWriteThatIsRefusedLeavesNothingToLose) {
@@ -483,18 +535,21 @@ TEST(LostMajority, ANodeThatWasAwayDoesNotShowThatTheOthersWroteNothing) {
   });
 }
 
-TEST(LostMajority, WhatItWroteBeyondTheKeptFootprintIsFoundByASurvey) {
-  Drill drill({.copies = 3, .objects = cluster::footprint_step + 1, .size = petabyte});
+TEST(LostMajority, ASalvageReportsWhatItWroteBeyondTheKeptFootprint) {
+  Drill drill({.copies = 3, .objects = footprint_step + 1, .size = petabyte});
   drill.write({0}, 1);
   drill.kill({0, 1});
-  drill.write({0});
+  drill.write({0}, UINT32_MAX, footprint_step);
   drill.kill({2, 3, 4});
   drill.start({1});
   drill.replace_log(1);
-  drill.start({0, 2, 3, 4});
+  drill.start({0});
+  drill.declare({2, 3, 4});
   drill.rest();
-  EXPECT_TRUE(drill.await_footprint().covers(cluster::footprint_step));
-  drill.expect_right({0});
+  EXPECT_TRUE(drill.await_footprint().covers(0));
+  std::string refusals;
+  for (const MachineId dead : {2, 3, 4}) refusals += drill.refusal_of_salvage(dead, 0);
+  EXPECT_NE(refusals.find("1 more cannot be used"), std::string::npos) << refusals;
   EXPECT_EQ(drill.result(), "");
 }
 
