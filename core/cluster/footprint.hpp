@@ -1,16 +1,11 @@
 // The parts of a very large entry that were ever written: docs/design/loss-record.md. From disasters_level on.
 #pragma once
 
-#include <cstdint>
-
 #include "core/cluster/records.hpp"
 
 namespace sd::cluster {
 
 class State;
-
-// The footprint grows by so many objects at a time.
-inline constexpr std::uint32_t footprint_step = 256;
 
 // From the owner, before it writes an entry of the index outside the footprint.
 struct GrowFootprint {
