@@ -93,9 +93,11 @@ void Reads::read_failed(Object& object, std::uint64_t id, Op& op) {
     context_.notice("object " + to_string(object.oid) + ": no node returned valid data; the read fails");
   }
   const bool damaged = op.failures.bad_copy && !op.failures.not_damage;
-  if (damaged) context_.note_unreadable(object.oid);
+  // An audit follows a report. If it made another, a mirror would repair the object twice.
+  const bool is_reported = damaged && op.cause.purpose != Op::Cause::Purpose::audit;
+  if (is_reported) context_.note_unreadable(object.oid);
   const bool is_known = !op.blocks && (notes::of(object).damaged & blocks_touched(op.offset, op.length)).any();
-  if (damaged && object.oid.is_data() && !is_known && op.cause.purpose != Op::Cause::Purpose::audit)
+  if (is_reported && object.oid.is_data() && !is_known)
     context_.recorder.suspect(object.oid.index(), object.oid.index());
   const bool lost = damaged && object.oid.is_data() && !op.blocks;
   context_.finish(id, lost && context_.state.level >= lost_entries_level ? Status::damaged : Status::io_error);

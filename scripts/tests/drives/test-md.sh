@@ -37,11 +37,12 @@ for e in d: e['name'] = e['path'].rsplit('-', 1)[-1]
 s = {e['name']: e for e in d}
 sys.exit(not ($2))"
 }
-objects_in() { find "$1/obj" -type f 2>/dev/null | wc -l; }
+# Names that begin with c are the drive's copy of the cluster state, which stays on it.
+objects_in() { find "$1/obj" -type f ! -name 'c*' 2>/dev/null | wc -l; }
 depths() { find "$(node_dir "$1")/obj" -type f -printf '%d\n' | sort -u | xargs; }
 if [[ -n $SD_STORE ]]; then
   holds_some() { local name=${1#"$SD_STATE"/node}; disks "${name:0:1}" "any(e['path'] == '$1' and e['objects'] for e in d)"; }
-  holds_none() { local objects; objects=$("$SD_BIN/storedump" ${SD_DISK_KEY:+--disk-key "$SD_DISK_KEY"} "$1") && [[ -z $objects ]]; }
+  holds_none() { local objects; objects=$("$SD_BIN/storedump" ${SD_DISK_KEY:+--disk-key "$SD_DISK_KEY"} "$1") && ! grep -q '^[^c]' <<<"$objects"; }
 else
   holds_some() { (( $(objects_in "$1") > 0 )); }
   holds_none() { (( $(objects_in "$1") == 0 )); }
