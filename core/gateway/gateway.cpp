@@ -473,7 +473,7 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
   const std::uint64_t id = at->second;
   Pending& p = *pending_.find(id);
   if (p.where != Pending::Where::forwarded || p.sent_to != from) return;
-  if (p.is_of_client() && is_mistaken_for_heir(state_, p.request, reply.status)) reply.status = Status::stale;
+  if (p.is_of_client() && is_mistaken_for_child(state_, p.request, reply.status)) reply.status = Status::stale;
   // Without a lease this node may have been removed, which closes a named holder's connection instead of failing it.
   if (reply.status == Status::stale || reply.status == Status::unavailable ||
       (reply.status == Status::locked && !serving_)) {

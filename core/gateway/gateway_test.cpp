@@ -89,7 +89,7 @@ TEST_F(GatewayTest, WhatWasReadOfASnapshotThatIsDeletedMeanwhileIsNotShown) {
   EXPECT_EQ(fx_.done.at(0).status, Status::not_found);
 }
 
-TEST_F(GatewayTest, AReadThatTheOwnerMistookForAnHeirsIsSentAgain) {
+TEST_F(GatewayTest, AReadThatTheOwnerMistookForAChildsIsSentAgain) {
   owned_by(other, 10);
   IoRequest read = write_request();
   read.kind = IoRequest::Kind::read;

@@ -14,7 +14,7 @@ bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& reques
          state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
 }
 
-bool is_mistaken_for_heir(const cluster::State& state, const IoRequest& request, Status reply) {
+bool is_mistaken_for_child(const cluster::State& state, const IoRequest& request, Status reply) {
   return reply == Status::not_found && request.kind == IoRequest::Kind::read && state.hidden().contains(request.vid) &&
          !is_of_deleted_snapshot(state, request);
 }

@@ -8,12 +8,12 @@ namespace sd {
 // The request would copy shared data into an entry that cannot take it now.
 bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoRequest::Kind kind);
 
-// Such an entry stays for its heirs, and loses whatever they do not share. It can still be checked.
+// A deleted snapshot stays for its children, and frees the blocks that they do not share. It can still be checked.
 bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& request);
 
 // Below heirs_level a request does not say that it is a client's. If the level is raised while it is in flight, the
-// owner applies the rule for heirs to it. Such a request must be sent again.
-bool is_mistaken_for_heir(const cluster::State& state, const IoRequest& request, Status reply);
+// owner applies the rule for children to it. Such a request must be sent again.
+bool is_mistaken_for_child(const cluster::State& state, const IoRequest& request, Status reply);
 
 // The final status of a request that has succeeded. `sent_at`: the log index that its sender had applied.
 // not_found: it has read a deleted snapshot without knowing, and the blocks may have been freed.
