@@ -442,7 +442,10 @@ void State::found_anew(std::uint64_t index, const Founding& founding) {
   replaced_group = founding.old_group;
   if (level >= disasters_level) {
     replaced_log = founding.old_end;
-    for (auto& [vid, vdi] : vdis) vdi.footprint_is = std::min(vdi.footprint_is, FootprintIs::outdated);
+    for (auto& [vid, vdi] : vdis) {
+      vdi.kept_footprint = possible_objects(vdi);
+      vdi.footprint_is = std::min(vdi.footprint_is, FootprintIs::outdated);
+    }
     if (lost_changes == LostChanges::acknowledged) lost_changes = LostChanges::none;
     if (founding.others_may_have_served && formatted && !SD_BUG(old_log_is_current))
       assume_lost_epochs(*this, index, founding);

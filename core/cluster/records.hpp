@@ -217,6 +217,7 @@ struct Vdi {
   std::uint64_t revised_at = 0;   // log index at which a loss, or its end, last changed what its own objects read as
   ObjectRanges footprint = {};
   FootprintIs footprint_is = FootprintIs::unknown;
+  ObjectRanges kept_footprint = {};  // the objects that it could have had by the log that a forced recovery has kept
   bool takes_writes() const { return frozen == 0 && !read_only; }
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
@@ -258,6 +259,7 @@ struct Vdi {
     f.at(80)(v.revised_at);
     f.at(81).list(v.footprint.ranges, ObjectRanges::max_ranges);
     f.at(82).choice(v.footprint_is, FootprintIs::complete);
+    f.at(83).list(v.kept_footprint.ranges, ObjectRanges::max_ranges);
   }
 };
 

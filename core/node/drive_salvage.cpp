@@ -1,7 +1,5 @@
 #include "core/node/drive_salvage.hpp"
 
-#include "core/cluster/footprint.hpp"
-
 #include <algorithm>
 
 #include "core/base/loss_note.hpp"
@@ -56,6 +54,15 @@ bool DriveSalvage::is_of_this_cluster() {
   return state_.member(former_node_) || std::ranges::count(state_.former_members, former_node_) > 0;
 }
 
+void DriveSalvage::compare_logs() {
+  const auto& copy = reader_.newest();
+  predates_recovery_ = state_.replaced_log.index != 0 && (!copy || copy->header.group == state_.replaced_group);
+  if (!predates_recovery_ || !copy) return;
+  if (const std::optional<cluster::State> theirs = copy->replay({}))
+    for (const auto& [vid, entry] : theirs->vdis)
+      if (!entry.deleting && entry.created_index > state_.replaced_log.index) lost_entries_.insert(vid);
+}
+
 DriveSalvage::Effects DriveSalvage::advance(Time now, StoreEffects& out) {
   Store* store = drives_.visitor();
   if (has_ended() || step_ < Step::opening || in_flight_ || is_deferred_ || now < retry_at_) return {};
@@ -68,6 +75,7 @@ DriveSalvage::Effects DriveSalvage::advance(Time now, StoreEffects& out) {
   if (step_ == Step::opening && store->ready()) step_ = Step::reading;
   if (step_ == Step::reading && reader_.advance(now, *store, out)) {
     if (!is_of_this_cluster()) return refuse("nothing on it shows that it belonged to this cluster"), Effects{};
+    compare_logs();
     step_ = Step::walking;
   }
   if (step_ == Step::walking) return {next_request(), {}};
@@ -81,11 +89,13 @@ bool DriveSalvage::may_fill(Oid oid) const {
   return loss && oid.is_data() && loss->ranges.has_declared(oid.index());
 }
 
-// Only the end of the log that a forced recovery has lost knew that this part of the entry was in use.
+// Only the end of the log that a forced recovery has lost knew the entry, or that this part of it was in use.
 bool DriveSalvage::is_unknown(Oid oid) const {
+  if (!predates_recovery_ || !oid.is_data()) return false;
+  if (lost_entries_.contains(oid.vid())) return true;
   const cluster::Vdi* vdi = state_.find(oid.vid());
-  return vdi && !vdi->deleting && vdi->created_index <= state_.replaced_log.index && oid.is_data() &&
-         oid.index() < vdi->objects() && !cluster::possible_objects(*vdi).covers(oid.index());
+  return vdi && !vdi->deleting && vdi->created_index <= state_.replaced_log.index &&
+         !vdi->kept_footprint.covers(oid.index());
 }
 
 std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
@@ -95,7 +105,10 @@ std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
   const cluster::Member* self = state_.member(self_);
   for (const Oid oid : objects) {
     next_ = {oid.value + 1};
-    if (!oid.is_remains() && is_unknown(oid)) ++unknown_;
+    if (!oid.is_remains() && is_unknown(oid) && (lost_entries_.contains(oid.vid()) || !may_fill(oid))) {
+      ++unknown_;
+      continue;
+    }
     if (!may_fill(oid.original()) || (oid.is_remains() && drives_.visitor()->holds(oid.original()))) continue;
     if (!self || !is_in_pool(state_.pools.at(state_.find(oid.vid())->pool), *self)) {
       ++of_other_pools_;
@@ -147,7 +160,8 @@ std::vector<cluster::CommandBody> DriveSalvage::announce() {
   status_.why = kept;
   if (unknown_ > 0)
     refuse(kept + "; " + std::to_string(unknown_) +
-           " more cannot be used, because only the lost cluster log knew their part of the VDI: keep the drive");
+           " more cannot be used, because only the lost cluster log knew them: keep the drive, and rebuild a separate "
+           "cluster from it to copy them");
   if (of_other_pools_ > 0)
     refuse(kept + "; salvage the other " + std::to_string(of_other_pools_) + " at a node of their pool");
   if (failed_ > 0) refuse(kept + "; others could not be read");

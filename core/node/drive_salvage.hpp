@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -56,6 +57,7 @@ class DriveSalvage {
 
   void refuse(std::string why);
   bool is_of_this_cluster();
+  void compare_logs();
   [[nodiscard]] bool may_fill(Oid oid) const;
   [[nodiscard]] bool is_unknown(Oid oid) const;
   std::optional<peer::ObjectRequest> next_request();
@@ -69,6 +71,8 @@ class DriveSalvage {
   ExtentDrive extents_;
   NodeId former_node_ = 0;
   LogCopyReader reader_{ticket};
+  bool predates_recovery_ = false;  // the drive may have followed the log that a forced recovery has replaced
+  std::set<Vid> lost_entries_;      // those that only the lost end of that log has
   Oid next_;
   bool in_flight_ = false;
   bool is_deferred_ = false;  // until the next tick

@@ -13,7 +13,7 @@ from local_cluster import BINARIES, LIGHT, ROOT, TIMEOUT_S, wait_until
 from ports import HOST
 
 SIZE, OBJECT = 32 << 20, 4 << 20
-OLD = b"o" * 8192
+OLD, LATE = b"o" * 8192, b"l" * 4096
 
 
 def commands_of_the_page():
@@ -168,7 +168,7 @@ def keep_an_outdated_log(cluster):
     write(outdated, "vm", OLD)
     outdated.kill()
     wait_until("a snapshot", lambda: rebuilt.run_dog("vdi", "snapshot", "vm", "-s", "late").returncode in (0, 3))
-    write(rebuilt, "vm", os.urandom(4096))
+    write(rebuilt, "vm", LATE)
     cluster.kill()
     rebuilt.start()  # this empties the drive's journal
     wait_until("the node", lambda: "NO_MAJORITY" in codes(rebuilt))
@@ -195,6 +195,23 @@ def test_a_node_whose_copy_is_newer_than_the_kept_log_exits_and_keeps_it(cluster
         assert result.returncode == 3 and "log is newer" in result.stdout + result.stderr
     wait_until("the record", lambda: "DATA_LOST" in codes(outdated))
     assert contents(outdated, "vm") == {OLD}
+
+
+def test_what_a_salvage_cannot_use_is_read_from_a_separate_cluster(cluster):
+    outdated, rebuilt = keep_an_outdated_log(cluster)
+    salvage = ("node", "md", "salvage", cluster.directory / "drive2")
+    wait_until("the advice", lambda: "rebuild a separate cluster" in outdated.run_dog(*salvage).stderr)
+
+    outdated.kill()
+    rebuilt.start()
+    force = ("cluster", "recover", "force", "--yes")
+    wait_until("the forced recovery", lambda: rebuilt.run_dog(*force).returncode == 0)
+    rebuilt.dog(*force, *(f"{HOST}:{node.port}" for node in cluster.nodes if node is not rebuilt))
+    # The node has restarted since its last copy of the cluster state, so that copy does not vouch for its storage.
+    wait_until("the advice", lambda: "recover force --damaged" in codes(rebuilt))
+    rebuilt.dog(*force, "--damaged")
+    wait_until("the data", lambda: "DATA_UNAVAILABLE" not in codes(rebuilt))
+    assert contents(rebuilt, "vm") == {LATE + OLD[4096:]}
 
 
 def test_changes_that_no_copy_has_are_reported_until_they_are_acknowledged(cluster):
