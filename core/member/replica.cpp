@@ -314,12 +314,11 @@ bool Replica::joins_other(NodeId from, const Request& request) {
     act(id, other.take_over(from, request));
     return true;
   }
-  if (excluding) {
+  if (!excluding) other.fail(Status::busy);
+  if (excluding || other.request().op == Request::Op::pull) {  // without a reply, the owner would wait for its timeout
     context_.answer(from, context_.reply_to(request, Status::busy, std::nullopt));
     return true;
   }
-  other.fail(Status::busy);
-  if (other.request().op == Request::Op::pull) return true;
   // A repair may stop anywhere, and an owner does not wait for one.
   context_.copying.erase(active);
   if (other.may_end()) act(id, other.failed());
