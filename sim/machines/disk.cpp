@@ -906,6 +906,16 @@ std::uint64_t SimDisk::used(FileKind kind) const {
   return pages * page_size;
 }
 
+std::uint64_t SimDisk::heap_bytes() const {
+  std::uint64_t pages = spare_.size();
+  for (const auto& [id, file] : files_)
+    file.pages.each([&](std::uint64_t, const Page& page) {
+      for (const Memory* memory : {&page.current, &page.base, &page.middle})
+        pages += *memory && memory->get() != &shared_zeros ? 1 : 0;
+    });
+  return pages * page_size;
+}
+
 std::vector<FileId> SimDisk::files() const {
   std::vector<FileId> result;
   for (const auto& [id, file] : files_) result.push_back(id);

@@ -122,7 +122,8 @@ class SimDisk {
   // Drive `number` becomes a copy of drive `from` of the image.
   void add_copy(const Image& image, std::uint8_t from, std::uint8_t number);
 
-  std::uint64_t used() const;  // of `config.capacity`, which extents are no part of
+  std::uint64_t heap_bytes() const;  // that hold its contents
+  std::uint64_t used() const;        // of `config.capacity`, which extents are no part of
   std::uint64_t used(FileKind kind) const;
   std::size_t in_flight() const { return in_flight_; }
   Time oldest(Time now) const;  // how long the oldest operation in flight has been; 0: there is none

@@ -17,9 +17,12 @@ constexpr Time patience = seconds(3600);
 constexpr Time until_idle = seconds(30);  // longer than a VDI keeps its machines
 constexpr std::uint64_t sector = 512;
 
-std::uint64_t heap_bytes() {
+// Without the contents of the simulated drives.
+std::uint64_t heap_bytes(const World& world) {
   const struct mallinfo2 heap = mallinfo2();
-  return heap.uordblks + heap.hblkhd;
+  std::uint64_t bytes = heap.uordblks + heap.hblkhd;
+  for (const auto& machine : world.nodes) bytes -= std::min(bytes, machine->disk.heap_bytes());
+  return bytes;
 }
 
 Shape shape_of(const Size& size) {
@@ -47,11 +50,12 @@ std::string name_of(std::uint32_t vdi) { return "idle" + std::to_string(vdi); }
 MeasuredCluster::MeasuredCluster(const Size& size, Clock cpu_time)
     : size_(size), cpu_time_(cpu_time), scenario_(std::make_unique<Scenario>(measuring::shape_of(size))) {
   order(client::GraceTime{600'000}, 0);
-  const std::uint64_t before = measuring::heap_bytes();
+  const std::uint64_t before = measuring::heap_bytes(scenario_->world());
   populate();
   come_to_rest();
   idle(measuring::until_idle);
-  memory_ = measuring::heap_bytes() - std::min(before, measuring::heap_bytes());
+  const std::uint64_t after = measuring::heap_bytes(scenario_->world());
+  memory_ = after - std::min(before, after);
 }
 
 MeasuredCluster::~MeasuredCluster() = default;

@@ -43,12 +43,12 @@ TEST(Scale, MachinesThatOutliveTheirUseAreNoticed) {
 
 // A sanitizer has an allocator of its own.
 #if !defined(SD_SANITIZES_ADDRESS) && !defined(SD_SANITIZES_THREAD)
-TEST(Scale, AnIdleVdiOrSnapshotTakesAtMostFourKilobytes) {
+TEST(Scale, AnIdleVdiOrSnapshotTakesAtMostThreeKilobytes) {
   const Size size{.nodes = 3, .vdis = 500, .snapshots = 10, .objects = 1, .vdi_objects = 0};
   const MeasuredCluster cluster(size);
   EXPECT_EQ(cluster.trouble(), "");
   EXPECT_GT(cluster.memory_per_node(), 0u);
-  EXPECT_LE(cluster.memory_per_node() / (size.vdis * (size.snapshots + 1)), 4096u);
+  EXPECT_LE(cluster.memory_per_node() / (size.vdis * (size.snapshots + 1)), 3072u);
 }
 #endif
 
