@@ -76,9 +76,12 @@ test_thin() {
   check "old data are flushed" guest disk 'h.pwrite(b"o" * 65536, 0); h.flush()'
   check "and reach their file" wait_until 30 "a checkpoint" journal_is_empty 0
   mark=$(od -An -tx8 "$mounted/.boot")
-  sync -f "$mounted"
-  cat /dev/zero >"$pool/filler" 2>/dev/null
-  check_exit 1 'nbd_flush' "a flush fails while the device has no space" guest disk 'h.pwrite(b"n" * 524288, MB); h.flush()'
+  # The first write after a pause needs the cluster log, or else a sync of its own. So it comes before the filler.
+  check_exit 1 'nbd_flush' "a flush fails while the device has no space" guest disk "import os
+h.pwrite(b'o' * 4096, 0)
+os.system('sync -f $mounted; cat /dev/zero >$pool/filler 2>/dev/null')
+h.pwrite(b'n' * 524288, MB)
+h.flush()"
   check "the node stops" wait_until 20 "its end" node_dead 0
   rm "$pool/filler"
   check "it starts again without a reboot" start || return
