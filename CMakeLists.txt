@@ -259,7 +259,7 @@ sd_folder(runtime_objects runtime/services/objects O0 core_base core_host core_h
 sd_folder(runtime_s3 runtime/services/s3 O0 core_http core_s3 runtime_http runtime_objects)
 sd_folder(runtime_swift runtime/services/swift O0 core_http core_swift runtime_objects)
 sd_folder(runtime_gateway runtime/services/gateway O0 core_base core_s3 runtime_driver runtime_node runtime_objects runtime_os runtime_s3 runtime_swift)
-sd_folder(runtime_monitor runtime/services/monitor O0 core_admin core_base core_cluster core_health core_http core_monitor core_space runtime_catalog runtime_client runtime_http runtime_net runtime_node runtime_os secure)
+sd_folder(runtime_monitor runtime/services/monitor O0 core_admin core_api core_base core_cluster core_health core_http core_monitor core_space runtime_catalog runtime_client runtime_http runtime_net runtime_node runtime_os secure)
 
 # The monitor's page is a part of the program.
 include(runtime/services/monitor/embed_page.cmake)

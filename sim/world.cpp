@@ -513,6 +513,8 @@ void World::dispatch(const Event& event) {
     case EventKind::client_timer:
       if (event.a == config.nodes + guests.size())
         admin->on_timer();
+      else if (second_admin && event.a == second_admin->id())
+        second_admin->on_timer();
       else if ((!op || !op->on_timer(event.a)) && (!snapshots || !snapshots->on_timer(event.a)) &&
                !faults->on_timer(event.a))
         guests[event.a - config.nodes]->on_timer();

@@ -165,6 +165,7 @@ class World {
   std::vector<std::unique_ptr<DeviceModel>> models;         // one for each VDI
   std::vector<std::unique_ptr<Guest>> guests;               // of VDI i / guests_per_vdi
   std::map<const DeviceModel*, AllocatedBlocks> allocated;  // in runs with the fault `tight`
+  Admin* second_admin = nullptr;                            // of a scenario
   std::unique_ptr<Admin> admin;
   std::unique_ptr<Operator> op;                 // in some runs
   std::unique_ptr<Snapshots> snapshots;         // likewise

@@ -349,6 +349,8 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
   if (!runtime::has_identity(directory->path()) && !options->node.rebuild_directory)
     options->drives.occasion = runtime::DriveOptions::Occasion::first_start;
   if (auto ok = open_disks(a.disks, directory->path(), *log, *options); !ok) return cannot_start(ok.error());
+  for (const std::string& path : a.absent_disks)
+    options->node.disks.push_back({path, "no device that this node may read has its label"});
 
   // Open files are shared out between objects (two descriptors each with O_DIRECT) and connections.
   const std::size_t files = runtime::raise_open_file_limit();

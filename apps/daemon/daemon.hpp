@@ -29,7 +29,8 @@ inline constexpr std::string_view exit_codes =
 struct Arguments {
   std::string directory, journal, advertise, log_level = "info", log_format = "text", log_file;
   std::vector<std::string> seeds;
-  std::vector<std::string> disks;  // besides that of the directory
+  std::vector<std::string> disks;         // besides that of the directory
+  std::vector<std::string> absent_disks;  // recorded, and not found
   std::string cluster_key, certificates, disk_key;
   NodeLabels labels;  // canonical after `parse`, which joins the location from the next field
   std::vector<std::string> location;

@@ -36,6 +36,7 @@ struct Options {
   std::string addresses = "127.0.0.1";    // of sheep, separated by commas: HOST, HOST:PORT, [IPv6]:PORT
   std::uint16_t port = 7000;              // of those that name none
   std::string address_origin;             // for error messages: where `addresses` came from
+  bool names_several_nodes = false;       // `addresses` may lead to one node or another
   std::string output;                     // wide, plain, json, or empty: tables for people
   std::string cluster_key, certificates;  // with which to prove who this is; empty: none
   bool json = false;

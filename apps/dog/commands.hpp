@@ -1,6 +1,7 @@
 // The commands of `dog`. Each adds its subcommands, whose callbacks do the work and throw CommandError if they cannot.
 #pragma once
 #include <CLI/CLI.hpp>
+#include <expected>
 #include <initializer_list>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -45,6 +46,12 @@ void add_security_commands(CLI::App& app, const Options& options, Client& client
 void add_http_commands(CLI::App& app, const Options& options, Client& client);
 void add_fs_commands(CLI::App& app, const Options& options, Client& client);
 void add_check_commands(CLI::App& app, const Options& options, Client& client);
+void add_maintenance_commands(CLI::App& app, const Options& options, Client& client);
+void add_drive_commands(CLI::App& app, const Options& options, Client& client);
+void add_status_command(CLI::App& app, const Options& options, Client& client);
+void add_event_commands(CLI::App& app, const Options& options, Client& client);
+void add_setup_commands(CLI::App& app, const Options& options);
+void add_token_command(CLI::App& app, const Options& options, Client& client);
 
 // A command for one VDI, which the command line names first; or for all, if that is not `required`.
 CLI::App* add_vdi_command(CLI::App& group, const char* command, const char* what, std::string& vdi,
@@ -122,6 +129,13 @@ inline void confirm_loss(const std::string& warning, bool yes) { confirm_action(
 RedundancyWish redundancy_wish(unsigned copies, const std::string& policy);
 // The two options. `what` the first one says beyond "Copies of every object".
 void add_redundancy_options(CLI::App* command, unsigned& copies, std::string& policy, const std::string& what = {});
+
+// The value, or its error as a CommandError.
+template <typename T>
+T must(std::expected<T, std::string> result) {
+  if (!result) throw CommandError(exit_code::failed, result.error());
+  if constexpr (!std::is_void_v<T>) return std::move(*result);
+}
 
 // "1 copy", "3 copies".
 std::string counted(std::uint64_t n, const std::string& one, const std::string& many);

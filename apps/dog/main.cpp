@@ -35,7 +35,8 @@ std::string counted(std::uint64_t n, const std::string& one, const std::string& 
 }
 
 void print(const Options& options, const Table& table) {
-  fmt::print("{}", options.output == "plain" ? table.plain() : table.text());
+  const std::size_t columns = options.output == "wide" ? SIZE_MAX : columns_of(STDOUT_FILENO, SIZE_MAX);
+  fmt::print("{}", options.output == "plain" ? table.plain() : table.text(columns));
 }
 
 Table::Cell size_cell(std::uint64_t bytes) { return {client::format_size(bytes), Tone::plain, std::to_string(bytes)}; }
@@ -67,9 +68,10 @@ namespace {
 
 constexpr const char* footer = R"text(
 Getting started:
-  dog cluster format --nodes 3       wait for three nodes and keep three copies
-  dog vdi create vm1 20G             then: qemu ... nbd://HOST:10809/vm1
-  dog -a 10.0.0.1 cluster check      report problems
+  dog cluster init --drive DEVICE          on the first machine; then `dog cluster token`
+  dog cluster join TOKEN --drive DEVICE    on each further machine
+  dog vdi create vm1 20G                   a virtual disk for QEMU
+  dog status                               whether guests are served, and what to do next
 Each command has its own examples: dog vdi read --help, or dog help vdi read
 
 Options may come before or after the command. With --json, the result is JSON on standard output, and an error is one
@@ -213,6 +215,7 @@ void choose_address(const CLI::App& app, const sd::options::Settings& settings, 
   if (address->count() > 0) {
     const std::string source = settings.variable_that_set(address) + settings.line_that_set(address);
     options.address_origin = "address from " + (source.empty() ? "-a" : source);
+    options.names_several_nodes = options.addresses.contains(',');
     return;
   }
   const auto node = node_client::find_local_node(app.count("--port") > 0 ? std::optional(options.port) : std::nullopt);
@@ -326,6 +329,12 @@ int run(int argc, char** argv) {
   add_fs_commands(app, options, client);
   add_catalog_commands(app, options, client);
   add_check_commands(app, options, client);
+  add_maintenance_commands(app, options, client);
+  add_drive_commands(app, options, client);
+  add_status_command(app, options, client);
+  add_event_commands(app, options, client);
+  add_setup_commands(app, options);
+  add_token_command(app, options, client);
   add_documentation_commands(app, options, client);
   set_value_rules(app, settings);
   app.footer(footer);  // last: commands inherit it

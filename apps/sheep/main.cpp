@@ -32,7 +32,7 @@ struct Arguments : sd::daemon::Arguments {
   std::string guessed_from;  // the interface whose address is advertised; empty: nothing was guessed
   std::uint16_t port = 7000;
   std::uint32_t disk_timeout_s = 20;
-  std::uint32_t copies = 0, loops = 0, poll_us = 100;
+  std::uint32_t keep_free_percent = 0, copies = 0, loops = 0, poll_us = 100;
   std::uint64_t journal_mb = 256, random_seed = 0, cache_mb = 256, memory_mb = sd::daemon::default_memory() >> 20;
   std::uint64_t store_mb = 0, store_memory_mb = sd::NodeOptions().store_memory >> 20;
   std::vector<std::string> wipe_ids;
@@ -61,10 +61,14 @@ void define(sd::options::CommandLine& app, Arguments& a) {
       .required();
   app.option("--disk", a.disks,
              "Data drive, which holds only objects: a directory, or a block device, which gets an extent store; may be "
-             "repeated. `dog node md` adds and removes drives while the node runs")
+             "repeated. A node also opens the drives that `dog drive add` has given it")
       .one_at_a_time()
       .may_be_empty(Empty::nowhere);
   app.flag("--disks-only", a.disks_only, "Keep all objects on the data drives and none in DIR");
+  app.option("--keep-free", a.keep_free_percent,
+             "Leave this percentage of a shared file system to other programs; the node is full when only that is left")
+      .show_default()
+      .range(0, 90);
   app.option("--wipe", a.wipe_ids,
              "Destroy the contents of a refused device; the refusal gives the ID, which matches only those contents; "
              "may be repeated")
@@ -121,7 +125,7 @@ void define(sd::options::CommandLine& app, Arguments& a) {
       .may_be_empty(Empty::anywhere);
   app.option("--loops", a.loops,
              "Number of event loops: threads that share the VDIs and the drives (default: 1 with one drive, "
-             "otherwise drives + 1, at most one per CPU)")
+             "otherwise data drives + 2, at most one per CPU)")
       .range(1, 256);
   app.option("--disk-timeout", a.disk_timeout_s,
              "Treat a drive as failed if it does not respond for this many seconds; the node stops if it is the drive "
@@ -177,7 +181,10 @@ void check(const sd::options::CommandLine& app, const Arguments& a) {
         fmt::format("{0} is a device, and a node also needs a directory for its identity and cluster log. Run: sheep "
                     "--disks-only --disk {0} /var/lib/sheepdog/sheep",
                     a.directory));
-  if (a.disks_only && a.disks.empty()) throw sd::options::Misuse("--disks-only", "cannot be used without --disk");
+  std::error_code error;
+  const bool may_have_records = std::filesystem::exists(a.directory + "/drives", error) || error;
+  if (a.disks_only && a.disks.empty() && !may_have_records)
+    throw sd::options::Misuse("--disks-only", "cannot be used without --disk");
   if (a.rebuild_directory && a.disks.empty())
     throw sd::options::Misuse("--rebuild-directory", "needs the node's data drives (--disk)");
   if (a.store_mb != 0 && a.store != "extent" && sd::runtime::layout_of(a.directory) != sd::runtime::StoreLayout::extent)
@@ -233,6 +240,28 @@ void make_whole(std::string& path) {
   while (path.size() > 1 && path.back() == '/') path.pop_back();
 }
 
+// Adds them to the drives of the configuration.
+std::expected<std::vector<sd::runtime::DriveRecord>, std::string> find_recorded_drives(Arguments& a) {
+  if (a.gateway || a.check_only) return {};
+  auto records = sd::runtime::read_drive_records(a.directory);
+  if (!records || records->empty()) return records;
+  const auto real_path = [&](const std::string& path) {
+    return sd::runtime::call_unless_hung(a.disk_timeout_s, [path] { return sd::runtime::real_path_of(path); })
+        .value_or(path);
+  };
+  std::map<std::string, std::string> configured;
+  for (const std::string& path : a.disks) configured[real_path(path)] = path;
+  for (sd::runtime::DriveRecord& record : *records) {
+    const auto found = sd::runtime::locate_drive(record, a.disk_timeout_s);
+    record.path = found.value_or(record.path);
+    if (const auto same = configured.find(real_path(record.path)); same != configured.end())
+      record.path = same->second;
+    else
+      (found ? a.disks : a.absent_disks).push_back(record.path);
+  }
+  return records;
+}
+
 // Each file system counts once. A directory that is not made yet will be on that of its parent.
 std::uint64_t space_of(const std::vector<std::string>& directories) {
   std::map<dev_t, std::uint64_t> sizes;
@@ -276,6 +305,8 @@ std::uint16_t loops_of(const Arguments& a) {
 std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) {
   if (a.existing && !a.rebuild_directory)
     if (auto ok = sd::runtime::check_existing(a.directory, a.journal); !ok) return std::unexpected(ok.error());
+  auto records = find_recorded_drives(a);
+  if (!records) return std::unexpected(records.error());
   const auto client = sd::daemon::listen_address(a.bind_address, a.port);
   if (!client) return std::unexpected(client.error());
   if (auto ok = guess_address(a, *client); !ok) return std::unexpected(ok.error());
@@ -294,7 +325,10 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->drives = {.layout = sd::runtime::parse_layout(a.store),
                .image_bytes = a.store_mb << 20,
                .journal_bytes = a.journal_mb << 20,
+               .takes_whole = a.disks_only && !records->empty() && a.store_mb == 0,
+               .keep_free_percent = a.keep_free_percent,
                .wipe_ids = a.wipe_ids};
+  o->drive_records = std::move(*records);
   o->node.store_memory = a.store_memory_mb << 20;
   o->node.fair_shares = !a.no_fair_shares;
   o->node.disks_only = a.disks_only;

@@ -125,6 +125,8 @@ std::expected<MonitorOptions, std::string> monitor_options(const Arguments& a) {
   o.interval = std::chrono::milliseconds(std::lround(a.interval_s * 1000));
   o.failure_timeout = std::chrono::seconds(a.failure_timeout_s);
   o.history_path = a.directory + "/history.db";
+  o.cluster_path =
+      a.directory + "/.cluster";  // older releases refuse a directory with a visible file that they do not know
   if (!a.webhook.empty()) o.receivers.push_back({Kind::webhook, a.webhook});
   if (!a.command.empty()) o.receivers.push_back({Kind::command, a.command});
   return o;
@@ -203,6 +205,7 @@ int run_monitor(const Arguments& a, const sd::Endpoint& page, MonitorOptions opt
     if (a.directory != default_directory) return cannot_start(directory.error());
     log->warning("history is disabled: " + directory.error());
     options.history_path.clear();
+    options.cluster_path.clear();
   }
   ClusterServer server;
   if (const auto ok = listen(a, page, server); !ok) return cannot_start(ok.error());

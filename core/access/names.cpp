@@ -33,7 +33,7 @@ NodeId parse_node(std::string_view text) {
 
 std::string_view to_string(Role role) {
   static constexpr std::array<std::string_view, role_count> names = {"unknown", "client",  "monitor", "admin",
-                                                                     "node",    "cluster", "mirror"};
+                                                                     "node",    "cluster", "mirror",  "token"};
   return names[static_cast<std::size_t>(role)];
 }
 
@@ -73,7 +73,7 @@ std::optional<KeyName> parse_key_name(std::string_view text) {
     return name;
   }
   // A shared key cannot say which node it belongs to: whoever made it could make any other.
-  const auto parsed = parse_role(role);
+  const auto parsed = role == to_string(Role::token) ? Role::token : parse_role(role);
   if (!parsed || *parsed == Role::node) return {};
   name.role = *parsed;
   name.name = text.substr(first + 1, last - first - 1);

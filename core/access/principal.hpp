@@ -19,8 +19,9 @@ enum class Role : std::uint8_t {
   node,     // is one member of the cluster
   cluster,  // holds the cluster key, which all nodes and operators share
   mirror,   // is another cluster, and sends its mirrors to this one
+  token,    // may fetch the key that its invitation names: core/cluster/invitations.hpp
 };
-inline constexpr std::size_t role_count = 7;
+inline constexpr std::size_t role_count = 8;
 std::string_view to_string(Role role);
 
 // A value that only the two ends of one channel know. What names it was said on that channel and on no other.

@@ -10,6 +10,7 @@ bool may(Role role, Operation operation, bool plain) {
     case Role::client: return false;
     case Role::monitor: return operation == Operation::observe;
     case Role::mirror: return operation == Operation::mirror;
+    case Role::token: return operation == Operation::redeem;
     case Role::node:  // the others take from it what its clients ask for
     case Role::admin:
     case Role::cluster: return true;
@@ -40,6 +41,7 @@ Use use_of(const Principal& who, const DiskList* list, bool plain) {
     case Role::unknown: return anybody;
     case Role::client: return list ? list->of(who.name) : anybody;
     case Role::mirror:
+    case Role::token:
     case Role::monitor: return Use::none;
     case Role::admin:
     case Role::node:  // it serves disks to others, and holds their data

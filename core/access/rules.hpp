@@ -16,6 +16,7 @@ enum class Operation : std::uint8_t {
   observe,     // how the cluster and its nodes are, and which disks there are
   administer,  // whatever changes the cluster, its members, or which disks there are; all disks, by number
   mirror,      // transfers from another cluster
+  redeem,      // exchanges a token for a key
 };
 bool may(Role role, Operation operation, bool plain);
 

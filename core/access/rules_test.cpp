@@ -9,7 +9,7 @@ namespace sd::access {
 namespace rules_test {
 
 constexpr std::array all_roles = {Role::unknown, Role::client,  Role::monitor, Role::admin,
-                                  Role::node,    Role::cluster, Role::mirror};
+                                  Role::node,    Role::cluster, Role::mirror,  Role::token};
 static_assert(all_roles.size() == role_count);
 
 Principal principal(Role role, const std::string& name = "vm1") {
@@ -35,9 +35,11 @@ TEST(AccessRules, OperationsByRole) {
       {Role::node, true, true, true, true},
       {Role::cluster, true, true, true, true},
       {Role::mirror, false, false, false, false},
+      {Role::token, false, false, false, false},
   }};
   for (const Row& row : table) {
     EXPECT_EQ(may(row.role, Operation::mirror, false), row.administer || row.role == Role::mirror);
+    EXPECT_EQ(may(row.role, Operation::redeem, false), row.administer || row.role == Role::token);
     EXPECT_EQ(may(row.role, Operation::observe, false), row.observe) << to_string(row.role);
     EXPECT_EQ(may(row.role, Operation::administer, false), row.administer) << to_string(row.role);
     EXPECT_EQ(may(row.role, Operation::observe, true), row.observe_plain) << to_string(row.role);
@@ -64,6 +66,7 @@ TEST(AccessRules, DisksByRole) {
       {Role::node, write, write, write, write, write},
       {Role::cluster, write, write, write, write, write},
       {Role::mirror, no, no, no, no, no},
+      {Role::token, no, no, no, no, no},
   }};
   for (const Row& row : table) {
     const Principal who = principal(row.role);

@@ -55,8 +55,11 @@ class Backend {
   // Where it comes from, for people.
   virtual std::string origin_of(StreamId) const { return "this machine"; }
   virtual NodeStatus status() const = 0;
-  virtual std::uint8_t default_copies() const = 0;               // NodeOptions::default_copies
-  virtual std::uint64_t propose(cluster::CommandBody body) = 0;  // then Service::on_proposed
+  virtual std::uint8_t default_copies() const = 0;                                       // NodeOptions::default_copies
+  virtual std::uint64_t propose(cluster::CommandBody body, cluster::Origin origin) = 0;  // then Service::on_proposed
+  virtual void record_event(cluster::RecordEvent, cluster::Origin) {}                    // it may get lost
+  // The text of a key file. Empty if this node has no cluster key.
+  virtual std::string key_file_for(access::Role, const std::string& /*name*/) const { return {}; }
   // Whoever asked is gone, and may ask elsewhere: what was proposed is not repeated.
   virtual void forget_proposal(std::uint64_t) {}
   virtual std::uint64_t io(IoRequest request) = 0;  // then Service::on_io
@@ -77,7 +80,7 @@ class Backend {
   virtual std::uint16_t vnodes_by_size() const { return 0; }
   virtual void stop_node() {}
   // Begins with it. Empty, or why not.
-  virtual std::string change_disk(const std::string& path, DiskChange change, const DriveSetup&) {
+  virtual std::string change_disk(const std::string& path, DiskChange change, const DriveSetup&, bool /*force*/) {
     return static_cast<void>(path), static_cast<void>(change), "not possible here";
   }
   virtual std::string dismiss_drive(const std::string&) { return "not possible here"; }  // likewise
@@ -95,6 +98,9 @@ class Backend {
   virtual std::vector<NodeId> unreachable_voters() const { return {}; }           // while there is no leader
   virtual std::vector<NodeId> gone_members() const { return {}; }                 // up, and nobody listens there
   virtual std::string name_of(NodeId id) const { return "node " + id_text(id); }  // its address, if that is known
+  std::string name_of_member(NodeId id) const {
+    return state().member(id) ? node_text(*state().member(id)) : name_of(id);
+  }
 };
 
 }  // namespace sd::client

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/admin/command_values.hpp"
 #include "core/api/bound_name.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/base/assert.hpp"
@@ -88,6 +89,18 @@ void Call::audit(const std::string& what) {
         {LogLine::Level::info, "unauthenticated client at " + backend.origin_of(stream) + ": " + printable(what)});
 }
 
+static cluster::Origin origin_of_call(const Call& call, const std::string& what) {
+  const std::string from = call.backend.origin_of(call.stream);
+  const std::string actor = call.who.role == access::Role::unknown ? from : access::to_string(call.who) + " at " + from;
+  return {0, actor.substr(0, cluster::Origin::max_actor), what.substr(0, cluster::Origin::max_text)};
+}
+
+void Call::record(const std::string& what, const std::string& refusal) {
+  audit(refusal.empty() ? what : what + ": refused: " + refusal);
+  if (backend.state().level >= operations_level)
+    backend.record_event({refusal.substr(0, cluster::Origin::max_text)}, origin_of_call(*this, what));
+}
+
 bool Call::refuses_obsolete() {
   Service::Open& open = service.sessions_.at(stream);
   if (!open.obsolete) return false;
@@ -102,10 +115,16 @@ void Call::propose(cluster::CommandBody body, Waiting waiting) {
     return fail(SdError::no_support, waiting.what + ": the request does not fit into the cluster log at format level " +
                                          std::to_string(level) + "; see `dog upgrade status`");
   // A transfer records its progress every few seconds; only its start is audited.
-  if (!body.is<cluster::ReportMirror, cluster::AdvanceTransfer>()) audit(waiting.what);
+  cluster::Origin origin;
+  if (!body.is<cluster::ReportMirror, cluster::AdvanceTransfer>()) {
+    const std::string values = values_of(backend.state(), body);
+    const std::string what = values.empty() ? waiting.what : waiting.what + " (" + values + ")";
+    audit(what);
+    origin = origin_of_call(*this, what);
+  }
   waiting.stream = stream;
   waiting.slot = slot;
-  const std::uint64_t ticket = backend.propose(std::move(body));
+  const std::uint64_t ticket = backend.propose(std::move(body), std::move(origin));
   if (ticket == 0) return fail(SdError::again, waiting.what + ": " + std::string(to_string(Status::busy)));
   const bool fresh = service.proposals_.emplace(ticket, std::move(waiting)).second;
   SD_ASSERT(fresh, "a ticket names one proposal");

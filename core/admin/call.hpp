@@ -41,6 +41,8 @@ struct Call {
   }
 
   void audit(const std::string& what);  // before it is done
+  // Likewise, and as an event, for a request that proposes nothing.
+  void record(const std::string& what, const std::string& refusal = {});
   void propose(cluster::CommandBody body, Waiting waiting);
   void io(IoRequest request, Waiting waiting);
   // Unless the cluster is unusable or there is an objection(state, command).

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "core/cluster/copy_limit.hpp"
 #include "core/cluster/degradation.hpp"
 #include "core/cluster/domains.hpp"
 
@@ -83,13 +84,13 @@ std::string policy_problem(std::uint8_t policy, const cluster::State& state, con
 
 std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, const cluster::State& state,
                                const cluster::Pool& pool) {
-  const std::size_t zones = storing_zones(state, pool, true);
+  const std::size_t zones = most_replicas(state, pool, policy);
   if (policy != 0) return policy_problem(policy, state, pool, zones);
   if (copies == 0) return "specify a number of copies or an erasure code";
   if (copies > limits::max_copies) return "at most " + std::to_string(limits::max_copies) + " copies are possible";
   if (copies <= zones) return {};
   return std::to_string(copies) + " copies need nodes in as many " + pool.domain + "s" +
-         domains_found_text(state, pool, zones) + ", or request fewer with --copies" +
+         domains_found_text(state, pool, storing_zones(state, pool, true)) + ", or request fewer with --copies" +
          zone_shortage(state, pool, Redundancy::copies(copies));
 }
 

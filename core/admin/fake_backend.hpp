@@ -62,7 +62,7 @@ class FakeBackend final : public Backend {
   const cluster::State& state() const override { return state_; }
   NodeStatus status() const override { return status_; }
   std::uint8_t default_copies() const override { return 0; }
-  std::uint64_t propose(cluster::CommandBody body) override {
+  std::uint64_t propose(cluster::CommandBody body, cluster::Origin) override {
     if (busy) return 0;
     proposed.emplace_back(++last_ticket_, std::move(body));
     return last_ticket_;

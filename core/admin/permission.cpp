@@ -19,6 +19,7 @@ Need need_of(const SdRequest& request) {
     Need need;
     if constexpr (only_observes<T> || requires { T::observes; }) need.operation = access::Operation::observe;
     if constexpr (requires { T::from_peer; }) need.operation = access::Operation::mirror;
+    if constexpr (requires { T::redeems; }) need.operation = access::Operation::redeem;
     if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiDetails, GetMinCopies>)
       need.use = access::Use::read;
     if constexpr (among<T, VdiWrite, VdiDiscard>) need.use = access::Use::write;

@@ -6,7 +6,9 @@
 #include "core/admin/handlers/cluster_requests.hpp"
 #include "core/admin/handlers/data_requests.hpp"
 #include "core/admin/handlers/disk_requests.hpp"
+#include "core/admin/handlers/event_requests.hpp"
 #include "core/admin/handlers/group_requests.hpp"
+#include "core/admin/handlers/invitation_requests.hpp"
 #include "core/admin/handlers/list_requests.hpp"
 #include "core/admin/handlers/lock_requests.hpp"
 #include "core/admin/handlers/loss_requests.hpp"
@@ -18,6 +20,7 @@
 #include "core/admin/handlers/property_requests.hpp"
 #include "core/admin/handlers/recovery_requests.hpp"
 #include "core/admin/handlers/refused_requests.hpp"
+#include "core/admin/handlers/safety_requests.hpp"
 #include "core/admin/handlers/schedule_requests.hpp"
 #include "core/admin/handlers/security_requests.hpp"
 #include "core/admin/handlers/sideline_requests.hpp"
@@ -34,10 +37,11 @@ struct Joined : Family... {
   explicit Joined(Call& call) : Family(call)... {}
   using Family::on...;
 };
-using Families = Joined<AttachmentRequests, ClusterRequests, DataRequests, DiskRequests, GroupRequests, ListRequests,
-                        LockRequests, LossRequests, MinCopiesRequests, MirrorRequests, NodeRequests, ObjectRequests,
-                        PoolRequests, PropertyRequests, RecoveryRequests, RefusedRequests, ScheduleRequests,
-                        SecurityRequests, SidelineRequests, SnapshotRequests, TrashRequests>;
+using Families =
+    Joined<AttachmentRequests, ClusterRequests, DataRequests, DiskRequests, EventRequests, GroupRequests,
+           InvitationRequests, ListRequests, LockRequests, LossRequests, MinCopiesRequests, MirrorRequests,
+           NodeRequests, ObjectRequests, PoolRequests, PropertyRequests, RecoveryRequests, RefusedRequests,
+           SafetyRequests, ScheduleRequests, SecurityRequests, SidelineRequests, SnapshotRequests, TrashRequests>;
 
 }  // namespace
 

@@ -1133,7 +1133,7 @@ TEST_F(ServiceTest, WhatChangesAnythingIsAudited) {
   create("plain", mb);
   ASSERT_EQ(effects.log.size(), 1u);
   EXPECT_EQ(effects.log[0].level, LogLine::Level::info) << "of strangers there may be too many";
-  EXPECT_EQ(effects.log[0].text, "unauthenticated client at this machine: create VDI 'plain'");
+  EXPECT_EQ(effects.log[0].text, "unauthenticated client at this machine: create VDI 'plain' (size 1.0 MiB)");
   access::Principal alice;
   alice.role = access::Role::admin;
   alice.name = "alice";
@@ -1144,7 +1144,7 @@ TEST_F(ServiceTest, WhatChangesAnythingIsAudited) {
   create("a", mb);
   ASSERT_EQ(effects.log.size(), 1u);
   EXPECT_EQ(effects.log[0].level, LogLine::Level::audit);
-  EXPECT_EQ(effects.log[0].text, "admin alice: create VDI 'a'");
+  EXPECT_EQ(effects.log[0].text, "admin alice: create VDI 'a' (size 1.0 MiB)");
 }
 
 TEST_F(ServiceTest, AClusterIsMadeSecureByWhoCanGoOnAfterwards) {

@@ -13,7 +13,9 @@ struct ClusterAlterCopy {           // -> Success; what new VDIs get
   static constexpr std::uint32_t number = 1012;
   std::uint8_t copies = 0;
   std::uint8_t policy = 0;  // as in VdiCreate
+  bool grows = false;       // see cluster::AlterDefault
   static void fields(auto& s, auto&& f) { f(s.copies, s.policy); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.grows); }
 };
 struct GraceTime {  // -> Success
   static constexpr std::uint32_t number = 1021;
@@ -82,6 +84,14 @@ struct NodeEntry {
   static void fields(auto& s, auto&& f) {
     f(s.id, s.incarnation, s.address, s.zone, s.vnodes, s.up, s.leader, s.placed, s.draining, s.drained, s.witness,
       s.voter, s.awaited);
+  }
+  std::uint32_t maintenance_s = 0;  // that are left; 0: it is not in maintenance
+  std::uint32_t still_owns = 0;     // VDIs; counted only in maintenance
+  bool lacks_drives = false;
+  bool vote_is_spare = false;  // no node can take its vote, and the other voters are a majority without it
+  bool is_retired() const { return drained && (!voter || vote_is_spare); }  // it can be stopped for good
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(20)(s.maintenance_s, s.still_owns, s.lacks_drives, s.vote_is_spare);
   }
 };
 struct ClusterReport {

@@ -15,7 +15,9 @@ struct NodeDrain {  // -> Success
   static constexpr std::uint32_t number = 1020;
   std::uint64_t id = 0;
   bool on = false;
+  bool force = false;  // see cluster::Drain::with_fewer_copies
   static void fields(auto& s, auto&& f) { f(s.id, s.on); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.force); }
 };
 using NodeRecovery = Plain<1030>;   // -> Data(RecoveryReport)
 using DiskUsers = Plain<1052>;      // -> Data(DiskUserList): the NBD clients of the asked node
@@ -43,8 +45,9 @@ struct NodeDiskChange {         // -> Success, when it has begun; NodeDisks tell
   std::string path;
   DiskChange change{};
   DriveSetup setup = {};  // of a drive that is plugged
+  bool force = false;     // unplug_now, also if some objects have no other copy
   static void fields(auto& s, auto&& f) { f(s.path, s.change); }
-  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.setup); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.setup, s.force); }
 };
 using NodeDrives = Plain<1103>;  // -> Data(NodeDriveList)
 
@@ -211,6 +214,8 @@ struct NodeDrive : NodeDisk {
     NodeDisk::fields(s, f);
     f(s.store);
   }
+  std::string serial = {};  // of the device; empty: not known
+  static void tagged_fields(auto& s, auto& f) { f.at(20)(s.serial); }
 };
 struct NodeDriveList {
   std::vector<NodeDrive> drives;

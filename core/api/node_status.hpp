@@ -48,6 +48,8 @@ struct DiskStatus {
   std::uint64_t objects = 0, free = 0, total = 0;
   bool needs_operator = false;  // failed, missing or refused, and neither replaced nor dismissed
   std::string store = {};       // plain, tree or extent; empty: not known
+  std::string serial = {};      // of its device; empty: not known
+  bool is_foreign = false;      // refused, because it belongs to another node
 };
 
 // A replica's reply latency as one owner has measured it: see core/node/latency_watch.hpp.
@@ -109,6 +111,10 @@ struct NodeStatus {
   std::vector<std::string> key_findings;  // what an operator should know of its keys
   std::vector<std::string> service_failures;      // why servers of its process do not start
   std::vector<client::Finding> service_findings;  // of a client::CatalogWatch
+  std::string other_cluster;                      // a node of a formatted cluster that connects to this unformatted one
+  std::string unreachable_joiners;                // see control::JoinerWatch
+  bool is_unreached = false;  // it is new, and has connected to a seed, but no node has connected to it
+  bool lacks_drives = false;  // it keeps objects only on data drives, and has none
 };
 
 }  // namespace sd

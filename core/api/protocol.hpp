@@ -10,6 +10,7 @@
 #include "core/api/loss_protocol.hpp"
 #include "core/api/mirror_protocol.hpp"
 #include "core/api/node_protocol.hpp"
+#include "core/api/operations_protocol.hpp"
 #include "core/api/pool_protocol.hpp"
 #include "core/api/protection_protocol.hpp"
 #include "core/api/security_protocol.hpp"
@@ -64,7 +65,8 @@ using SdRequest =
           NodeLabelList, PoolList, PoolSet, PoolDelete, VdiSet, SetScrubPeriod, MirrorChanges, MirrorRepairs,
           MirrorStored, MirrorCheckedWrite, MirrorDigestBlocks, MirrorErase, MirrorSeed, MirrorBlockDigests, MirrorRead,
           MirrorRefill, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss, VdiLoss, AcknowledgeLoss,
-          LossPreview, MirrorConfirm>;
+          LossPreview, MirrorConfirm, SafetyQuery, ReserveNodes, ReleaseNodes, MuteFindings, EventList,
+          CreateInvitation, DeleteInvitation, InvitationList, RedeemInvitation>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

@@ -18,6 +18,7 @@ std::string Remedy::command() const {
   if (node != 0) operands.push_back(id_text(node));
   if (action == remedy::salvage_drive) return shell_command("dog node md salvage", operands);
   if (action == remedy::dismiss_drive) return shell_command("dog node md dismiss", operands);
+  if (action == remedy::add_drive) return "dog drive add DEVICE";
   if (action == remedy::drain_node) return shell_command("dog node drain", operands);
   if (action == remedy::enable_recovery) return "dog cluster recover enable";
   if (action == remedy::list_loss) return shell_command("dog vdi loss", operands);

@@ -12,6 +12,7 @@ namespace remedy {
 inline constexpr std::string_view start_node = "start-node";
 inline constexpr std::string_view take_back_drives = "take-back-drives";  // restart the node with --take-back-disks
 inline constexpr std::string_view salvage_drive = "salvage-drive";
+inline constexpr std::string_view add_drive = "add-drive";
 inline constexpr std::string_view dismiss_drive = "dismiss-drive";
 inline constexpr std::string_view drain_node = "drain-node";
 inline constexpr std::string_view enable_recovery = "enable-recovery";

@@ -119,6 +119,8 @@ inline constexpr Level storage_loss_level = 6;
 inline constexpr Level reserve_moves_level = 6;
 // A loss is declared by name, and survivors rejoin after a lost majority: docs/design/disasters.md.
 inline constexpr Level disasters_level = 6;
+// Reservations and maintenance, events, mutes, tokens, and pools that grow: docs/design/safety.md.
+inline constexpr Level operations_level = 6;
 // Levels 1 to 5 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 6;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

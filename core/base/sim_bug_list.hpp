@@ -397,6 +397,9 @@
   X(repair_needs_spare_strip, "a damaged block blocks an erasure-coded object that has no spare strip")               \
   X(mirror_erases_unrecorded, "a repair erases an object although its batch cannot be recorded")                      \
   X(nfs_refuses_stored_write, "a stable write is refused although a concurrent save has stored it")                   \
+  X(safety_ignores_reservations, "a node that is about to be stopped counts as running")                              \
+  X(safety_ignores_minimum, "a stop is called safe although writes would wait for min-copies")                        \
+  X(reservation_is_not_judged, "two operators who ask at once both get a yes")                                        \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

@@ -17,6 +17,10 @@ struct Clock {
   std::uint64_t ms_since(const Clock& then) const {
     return uptime_ms > then.uptime_ms ? uptime_ms - then.uptime_ms : 0;
   }
+  std::uint64_t uptime_after(std::uint32_t span_s) const { return uptime_ms + std::uint64_t{span_s} * 1000; }
+  std::uint32_t seconds_until(std::uint64_t then_ms) const {  // rounded up
+    return then_ms > uptime_ms ? static_cast<std::uint32_t>((then_ms - uptime_ms + 999) / 1000) : 0;
+  }
   static void fields(auto& c, auto& f) { f(c.wall_s, c.uptime_ms); }
 };
 

@@ -14,18 +14,25 @@ struct CommandEnvelope {
   std::uint64_t number = 0, kind = 0;
   wire::Bytes body = {};
   static void fields(auto& e, auto& f) { f(e.proposer, e.incarnation, e.number, e.kind, e.body); }
+  Origin origin = {};
+  static void tagged_fields(auto& e, auto& f) {
+    f.at(6)(e.origin.wall_s);
+    f.at(7).text(e.origin.actor, Origin::max_actor);
+    f.at(8).text(e.origin.text, Origin::max_text);
+  }
 };
 
-void encode(const Command& command, std::string& out) {
+void encode(const Command& command, std::string& out, bool with_origin) {
   CommandEnvelope envelope{command.proposer, command.proposer_incarnation, command.number, command.body.index() + 1};
   envelope.body.value = command.body.visit([](const auto& body) { return wire::to_bytes(body); });
+  if (with_origin) envelope.origin = command.origin;
   out += tagged_command + wire::to_bytes(envelope);
 }
 
 std::optional<Command> decode_command(std::string_view bytes) {
   CommandEnvelope envelope;
   if (!bytes.starts_with(tagged_command) || wire::read(bytes.substr(1), envelope) != wire::Problem::none) return {};
-  Command command{envelope.proposer, envelope.incarnation, envelope.number, {}};
+  Command command{envelope.proposer, envelope.incarnation, envelope.number, {}, std::move(envelope.origin)};
   const auto read = [&](auto& body) { return wire::read(envelope.body.value, body); };
   if (!command.body.emplace(envelope.kind - 1) || command.body.visit(read) != wire::Problem::none) return {};
   return command;
@@ -118,6 +125,8 @@ std::optional<State> State::decode(std::string_view bytes, const Levels& can) {
   s.lookup = std::move(*lookup);
   if (!trash_is_consistent(s) || !mirrors_are_consistent(s) || !pools_are_consistent(s)) return {};
   if (!history_is_consistent(s)) return {};
+  for (const auto& [id, reservation] : s.reservations)
+    if (!s.member(id)) return {};
   return s;
 }
 

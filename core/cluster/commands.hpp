@@ -10,19 +10,23 @@
 #include "core/cluster/attachments.hpp"
 #include "core/cluster/clock.hpp"
 #include "core/cluster/declared_loss.hpp"
+#include "core/cluster/events.hpp"
 #include "core/cluster/footprint.hpp"
 #include "core/cluster/groups.hpp"
 #include "core/cluster/history.hpp"
 #include "core/cluster/holders.hpp"
+#include "core/cluster/invitations.hpp"
 #include "core/cluster/io_limits.hpp"
 #include "core/cluster/journal_marks.hpp"
 #include "core/cluster/keepers.hpp"
 #include "core/cluster/labels.hpp"
 #include "core/cluster/loss_record.hpp"
 #include "core/cluster/mirrors.hpp"
+#include "core/cluster/mutes.hpp"
 #include "core/cluster/ownership.hpp"
 #include "core/cluster/pools.hpp"
 #include "core/cluster/records.hpp"
+#include "core/cluster/reservations.hpp"
 #include "core/cluster/schedules.hpp"
 #include "core/cluster/scrub_position.hpp"
 #include "core/cluster/sidelining.hpp"
@@ -123,7 +127,16 @@ struct Expel {
 struct Drain {
   NodeId id = 0;
   bool on = false;
+  bool with_fewer_copies = false;  // a pool that is left with too few failure domains gets a limit: copy_limit.hpp
   static void fields(auto& c, auto& f) { f(c.id, c.on); }
+  static void tagged_fields(auto& c, auto& f) { f.at(3)(c.with_fewer_copies); }
+};
+// A member without a drive for objects gives its share to the others, if there are any. From operations_level on.
+struct ReportDrives {
+  NodeId id = 0;
+  Incarnation incarnation = 0;
+  bool has_none = false;
+  static void fields(auto& c, auto& f) { f(c.id, c.incarnation, c.has_none); }
 };
 // A DeclareLoss of all damage and of every node that is down, at any level.
 struct GiveUp {
@@ -175,7 +188,9 @@ struct MoveOn {
 struct AlterDefault {
   std::uint8_t copies = 0;
   std::uint8_t policy = 0;  // as in AlterVdi
+  bool grows = false;       // the copies need not have their failure domains yet: see copy_limit.hpp
   static void fields(auto& c, auto& f) { f(c.copies, c.policy); }
+  static void tagged_fields(auto& c, auto& f) { f.at(3)(c.grows); }
 };
 
 // Refused with `locked` while another holds the disk. `vid` and `known_as` as clients know the disk: see State::disk.
@@ -327,18 +342,20 @@ using CommandBody =
           BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi,
           MarkRangesClean, SetScrubPeriod, MarkScrub, BeginRepairs, EraseInTransfer, NoteDamage, SeedTransfer,
           RegisterHolder, UnregisterHolder, KeepWrites, RecallKeeper, ReleaseKeeper, EvictKeeper, OutwaitAbsent,
-          DeclareLoss, NoteLoss, ReviseLoss, AcknowledgeLoss, NoteLostChanges, GrowFootprint>;
+          DeclareLoss, NoteLoss, ReviseLoss, AcknowledgeLoss, NoteLostChanges, GrowFootprint, Reserve, Unreserve,
+          SetMute, Invite, RevokeInvitation, RecordEvent, ReportDrives>;
 
 struct Command {
   NodeId proposer = 0;
   Incarnation proposer_incarnation = 0;
   std::uint64_t number = 0;  // the proposer's own count; 0: not tracked, may take effect twice
   CommandBody body;
+  Origin origin = {};  // from operations_level on
 };
 
 // As a tagged record after this byte. The log also holds older formats: see core/compat/commands.hpp.
 inline constexpr char tagged_command = '\xff';
-void encode(const Command& command, std::string& out);
+void encode(const Command& command, std::string& out, bool with_origin = true);
 std::optional<Command> decode_command(std::string_view bytes);
 
 struct Result {

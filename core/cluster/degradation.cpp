@@ -158,6 +158,8 @@ std::vector<Cause> layout_causes(const State& state, const Pool& pool, Redundanc
       zones.try_emplace(domain_of(pool, *member), named_per_cause, bytes_per_cause).first->second.add(address);
     } else if (member->vnodes == 0) {
       others.add(address + (member->witness ? " is a witness" : " is a gateway"));
+    } else if (member->lacks_drives) {
+      others.add(address + " has no data drive");
     } else if (member->draining) {
       others.add(address + (state.is_drained(member->id) ? " is drained" : " is being drained"));
       can_undrain = can_undrain || member->up;

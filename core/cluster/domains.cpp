@@ -4,11 +4,12 @@
 #include <set>
 
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/copy_limit.hpp"
 
 namespace sd::cluster {
 
 bool is_storage_node(const State& state, const Member& member) {
-  if (member.vnodes == 0 || member.draining || state.is_replaced(member)) return false;
+  if (member.vnodes == 0 || member.draining || member.lacks_drives || state.is_replaced(member)) return false;
   // Until its lease ends, a replaced node is up beside its successor. Only one of them counts.
   return state.level < one_node_per_address_level ||
          std::none_of(
@@ -44,8 +45,11 @@ const Vdi* widest_entry(const State& state, PoolId pool) {
 }
 
 std::size_t domains_needed(const State& state, const Pool& pool) {
-  const Vdi* widest = widest_entry(state, pool.id);
-  return std::max<std::size_t>(default_redundancy(state, pool).size(), widest ? widest->copies : 0);
+  std::uint8_t needed = expected_redundancy(pool, default_redundancy(state, pool)).size();
+  for (const Vdi* vdi : state.kinds())
+    if (vdi->pool == pool.id)
+      needed = std::max(needed, expected_redundancy(pool, redundancy_of(vdi->copies, vdi->policy)).size());
+  return needed;
 }
 
 Objection outage_objection(const State& state, const Pool& pool, std::size_t copies) {

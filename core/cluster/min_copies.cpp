@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "core/cluster/copy_limit.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/perform.hpp"
 #include "core/cluster/redundancy.hpp"
@@ -9,9 +10,11 @@
 namespace sd::cluster {
 
 std::uint8_t spare_replicas(const State& state, const Vdi& vdi) {
-  const std::uint8_t copies = min_copies_setting(state, vdi), parity = requested_redundancy(vdi).parity;
+  const std::uint8_t copies = min_copies_setting(state, vdi);
+  if (copies == 0) return 0;
+  const std::uint8_t parity = expected_redundancy(state, vdi.pool, requested_redundancy(vdi)).parity;
   if (copies == auto_min_copies) return parity >= 2 ? 1 : 0;
-  return copies == 0 ? 0 : std::min(static_cast<std::uint8_t>(copies - 1), parity);
+  return std::min(static_cast<std::uint8_t>(copies - 1), parity);
 }
 
 std::uint8_t min_replicas(const State& state, const Vdi& vdi) {

@@ -19,7 +19,7 @@ bool may_commit(const State& state, const HandOver& command) {
 
 bool accepts_vdis(const State& state, NodeId node) {
   const Member* member = state.member(node);
-  if (!member || !member->up || member->witness || member->draining) return false;
+  if (!member || !member->up || member->witness || member->draining || is_in_maintenance(state, node)) return false;
   if (member->vnodes == 0) return true;
   const auto& ring = state.epochs.back().members;
   const auto at = std::ranges::lower_bound(ring, node, {}, &RingMember::id);

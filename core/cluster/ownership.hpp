@@ -27,8 +27,8 @@ struct Pin {
 // serve again without knowing what became of its proposals.
 bool may_commit(const State& state, const HandOver& command);
 
-// Whether VDIs may move to the node: it is up, is no witness, is not draining, and takes part in writes unless it is a
-// gateway.
+// Whether VDIs may move to the node: it is up, is no witness, is not draining or in maintenance, and takes part in
+// writes unless it is a gateway.
 bool accepts_vdis(const State& state, NodeId node);
 
 // Null if the entry has no pin, or its node is no longer a member.

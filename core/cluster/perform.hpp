@@ -44,6 +44,7 @@ Result perform(State& state, std::uint64_t index, const Join&);
 Result perform(State& state, std::uint64_t index, const Remove&);
 Result perform(State& state, std::uint64_t index, const Expel&);
 Result perform(State& state, std::uint64_t index, const Drain&);
+Result perform(State& state, std::uint64_t index, const ReportDrives&);
 Result perform(State& state, std::uint64_t index, const Forget&);
 Result perform(State& state, std::uint64_t index, const MarkJournals&);
 Result perform(State& state, std::uint64_t index, const GiveUp&);
@@ -93,6 +94,15 @@ Result perform(State& state, std::uint64_t index, const KeepWrites&);
 Result perform(State& state, std::uint64_t index, const RecallKeeper&);
 Result perform(State& state, std::uint64_t index, const ReleaseKeeper&);
 Result perform(State& state, std::uint64_t index, const EvictKeeper&);
+
+// --- reservations.cpp, mutes.cpp, invitations.cpp, events.cpp
+
+Result perform(State& state, std::uint64_t index, const Reserve&);
+Result perform(State& state, std::uint64_t index, const Unreserve&);
+Result perform(State& state, std::uint64_t index, const SetMute&);
+Result perform(State& state, std::uint64_t index, const Invite&);
+Result perform(State& state, std::uint64_t index, const RevokeInvitation&);
+Result perform(State& state, std::uint64_t index, const RecordEvent&);
 
 // --- ownership.cpp
 

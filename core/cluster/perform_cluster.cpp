@@ -1,6 +1,7 @@
 // Commands for the cluster as a whole.
 #include <algorithm>
 
+#include "core/cluster/copy_limit.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/perform.hpp"
 
@@ -14,7 +15,7 @@ std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t wante
   vdi.policy = code != 0 ? code : wanted == 0 ? usual.policy() : std::uint8_t{0};
   vdi.copies = vdi.policy != 0 ? Redundancy::of_policy(vdi.policy).size() : wanted == 0 ? usual.size() : wanted;
   // A member that is away for a while leaves its slot vacant; that is no reason to refuse a disk.
-  if (vdi.copies > count_domains(state.members, state.pools.at(pool), [](const Member&) { return true; }))
+  if (vdi.copies > most_replicas(state, state.pools.at(pool), vdi.policy))
     return std::unexpected(Status::not_enough_nodes);
   return vdi;
 }
@@ -54,6 +55,8 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   state.mirrors = {};
   state.io_limits.clear();
   state.keepers.clear();
+  state.mutes.clear();
+  state.invitations.clear();
   reset_pools(state, index);
   return {};
 }
@@ -72,6 +75,7 @@ Result perform(State& state, std::uint64_t index, const RaiseLevel& raise) {
     for (auto& [vid, vdi] : state.vdis) vdi.whole_pieces = vdi.policy != 0;
   state.level = raise.level;
   state.level_since = index;
+  note_event(state, "the cluster is at format level " + std::to_string(state.level));
   return {};
 }
 
@@ -116,10 +120,14 @@ Result perform(State& state, std::uint64_t, const SetGrace& set) {
 Result perform(State& state, std::uint64_t, const AlterDefault& alter) {
   if (!state.formatted) return {Status::not_formatted};
   if (alter.copies == 0 && alter.policy == 0) return {Status::invalid};
-  const auto wanted = redundancy_for(state, alter.copies, alter.policy);
+  if (alter.grows && state.level < operations_level) return {Status::not_supported};
+  if (alter.grows && (alter.policy != 0 || alter.copies > limits::max_copies)) return {Status::invalid};
+  const auto wanted = redundancy_for(state, alter.grows ? 1 : alter.copies, alter.policy);
   if (!wanted) return {wanted.error()};
-  state.copies = wanted->copies;
+  state.copies = alter.grows ? alter.copies : wanted->copies;
   state.policy = wanted->policy;
+  Pool& pool = state.pools.at(default_pool);
+  if (alter.grows || pool.copy_limit != 0) limit_copies_to_domains(state, pool);
   return {};
 }
 

@@ -5,6 +5,7 @@
 
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/copy_limit.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/drain.hpp"
 #include "core/cluster/mirror_cuts.hpp"
@@ -50,7 +51,7 @@ Member* member_as_of(State& state, NodeId id, Epoch epoch) {
 // A member that was slow or has flapped joins out of the write path, unless begin_epoch finds that it is needed.
 void carry_probation(const State& state, Member before, Member& joined) {
   if (!state.may_sideline() || !state.formatted || joined.vnodes == 0) return;
-  if (!before.up && !before.left) count_flap(before, joined.incarnation);
+  if (!before.up && !before.left && !is_in_maintenance(state, before.id)) count_flap(before, joined.incarnation);
   joined.probation = before.probation;
   joined.sidelined = joined.probation.cause != Probation::Cause::none;
   if (joined.sidelined) joined.placed = before.placed;
@@ -76,6 +77,7 @@ EpochRecord next_epoch(const State& state, std::uint64_t index) {
 }
 
 void begin_epoch(State& state, std::uint64_t index, bool concerns_all = false) {
+  raise_copy_limits(state);
   // A member whose zone is needed gets its share back, and may still stay out of the write path. Each return to the
   // ring changes what the others are needed for.
   for (auto at = state.members.begin(); at != state.members.end();) {
@@ -111,7 +113,10 @@ Result perform(State& state, std::uint64_t index, const Join& join) {
   joined.left = false;
   joined.changed_at = found != state.members.end() ? found->second.changed_at : 0;
   joined.lost_volatile_at = found != state.members.end() ? found->second.lost_volatile_at : 0;
-  joined.draining = found != state.members.end() && found->second.draining;
+  joined.lacks_drives = found != state.members.end() && found->second.lacks_drives;
+  // A removed node stays out. One that starts for the first time only has the same id, from its certificate.
+  const bool was_removed = std::erase(state.former_members, wanted.id) > 0 && starts_of(wanted.incarnation) > 1;
+  joined.draining = found != state.members.end() ? found->second.draining : was_removed;
   if (found != state.members.end() && found->second.weighed && wanted.vnodes > 0) {
     joined.vnodes = found->second.vnodes;
     joined.weighed = true;
@@ -125,8 +130,12 @@ Result perform(State& state, std::uint64_t index, const Join& join) {
   note_change(state, joined, index);
   if (found != state.members.end() && found->second.incarnation != joined.incarnation) {
     evict_keepers_at(state, index, joined.id);
+    end_reservation(state, joined.id, Reservation::Kind::stop);
     if (!of_one_boot(found->second.incarnation, joined.incarnation)) note_lost_volatile(state, joined, index);
   }
+  note_event(state, node_text(joined) + (found != state.members.end() ? " is up"
+                                         : was_removed                ? " was removed, and joins without a share"
+                                                                      : " has joined"));
   state.members[wanted.id] = joined;
   // A new node at the address of one that is down: that one's disk is gone, so nobody waits for it. A known one may
   // only have moved.
@@ -148,7 +157,8 @@ Result perform(State& state, std::uint64_t index, const Remove& remove) {
     if (leave) return_to_write_path(found->second);  // an orderly restart is not delayed
     found->second.left = leave;
     note_change(state, found->second, index);
-    if (!state.formatted || state.grace_ms == 0) found->second.placed = false;
+    if (!state.formatted || (state.grace_ms == 0 && !is_in_maintenance(state, id))) found->second.placed = false;
+    note_event(state, node_text(found->second) + (leave ? " has stopped" : " is down"));
     return Status::ok;
   };
   Status status = take_down(remove.id, remove.incarnation, remove.leave);
@@ -163,8 +173,10 @@ Result perform(State& state, std::uint64_t index, const Expel& expel) {
   if (found == state.members.end()) return {Status::not_found};
   Member& member = found->second;
   if (member.up || !member.placed || member.incarnation != expel.incarnation) return {Status::stale};
+  if (is_in_maintenance(state, expel.id)) return {Status::stale};
   if (!has_room_for_epoch(state, EpochReason::join)) return {Status::busy};
   member.placed = false;
+  note_event(state, "the grace time of " + node_text(member) + " has ended");
   if (member.vnodes > 0 && !member.draining) begin_epoch(state, index);
   end_locks_of_absent(state, index);
   return {};
@@ -176,9 +188,26 @@ Result perform(State& state, std::uint64_t index, const Drain& drain) {
   Member& member = found->second;
   if (member.draining == drain.on) return {};
   if (!has_room_for_epoch(state, EpochReason::choice)) return {Status::busy};
-  if (drain.on && shortage_without(state, member).domains > 0) return {Status::not_enough_nodes};
+  if (drain.with_fewer_copies && state.level < operations_level) return {Status::not_supported};
+  if (drain.on && shortage_without(state, member, drain.with_fewer_copies).domains > 0)
+    return {Status::not_enough_nodes};
   member.draining = drain.on;
+  for (auto& [id, pool] : state.pools)
+    if (drain.on && drain.with_fewer_copies && is_in_pool(pool, member)) limit_copies_to_domains(state, pool);
   if (member.vnodes > 0 && member.placed) begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const ReportDrives& report) {
+  if (state.level < operations_level) return {Status::not_supported};
+  if (!state.is_up(report.id, report.incarnation)) return {Status::stale};
+  Member& member = state.members.at(report.id);
+  if (member.lacks_drives == report.has_none) return {};
+  if (report.has_none && !has_successors(state, member)) return {Status::not_enough_nodes};
+  if (!has_room_for_epoch(state, EpochReason::join)) return {Status::busy};
+  member.lacks_drives = report.has_none;
+  note_event(state, node_text(member) + (report.has_none ? " has no data drive left" : " has a data drive again"));
+  if (member.vnodes > 0 && member.placed && !member.draining) begin_epoch(state, index);
   return {};
 }
 
@@ -193,7 +222,9 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   const auto found = state.members.find(forget.id);
   if (found == state.members.end()) return {Status::not_found};
   if (found->second.incarnation != forget.incarnation || !state.is_forgettable(found->second)) return {Status::stale};
+  note_event(state, node_text(found->second) + " is removed from the cluster");
   state.members.erase(found);
+  state.reservations.erase(forget.id);
   if (state.level >= disasters_level) {
     if (state.former_members.size() == limits::max_members) state.former_members.erase(state.former_members.begin());
     state.former_members.push_back(forget.id);
@@ -287,6 +318,8 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
   }
   if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
   if (state.level >= disasters_level) state.drive_lost_at[lost.id] = index;
+  end_reservation(state, lost.id, Reservation::Kind::drive);
+  note_event(state, node_text(state.members.at(lost.id)) + " has lost a drive or writes");
   note_change(state, state.members.at(lost.id), index);
   note_lost_volatile(state, state.members.at(lost.id), index);
   begin_epoch(state, index);

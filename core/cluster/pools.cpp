@@ -15,6 +15,7 @@ namespace pool_rules {
 // Its `copies` and `policy` are set even if it is the default pool.
 Pool after(const State& state, const SetPool& set) {
   Pool pool = set.create ? state.pools.at(default_pool) : *find_pool(state, set.name);
+  if (set.create) pool.copy_limit = 0;
   const Redundancy redundancy =
       set.copies == 0 && set.policy == 0 ? default_redundancy(state, pool) : redundancy_of(set.copies, set.policy);
   if (set.create) {

@@ -24,6 +24,7 @@ struct Pool {
   std::uint8_t copies = 0, policy = 0;
   std::uint64_t quota = 0;      // bytes, see quota.hpp; 0: none
   bool durable_writes = false;  // of all its VDIs: see has_durable_writes
+  std::uint8_t copy_limit = 0;  // see copy_limit.hpp; 0: none
   friend bool operator==(const Pool&, const Pool&) = default;
   static void fields(auto& p, auto& f) {
     f(p.id, p.copies, p.policy, p.quota);
@@ -31,7 +32,7 @@ struct Pool {
     f.text(p.node_class, max_label);
     f.text(p.domain, max_label);
   }
-  static void tagged_fields(auto& p, auto& f) { f.at(60)(p.durable_writes); }
+  static void tagged_fields(auto& p, auto& f) { f.at(60)(p.durable_writes, p.copy_limit); }
 };
 
 // What is empty or 0 stays as it is. A new pool then takes any class, and the default pool's domain and redundancy.

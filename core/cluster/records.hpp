@@ -61,8 +61,9 @@ struct Member {
   std::uint64_t changed_at = 0;
   // Log index from which it may lack unflushed writes that it had acknowledged: see write_loss.hpp.
   std::uint64_t lost_volatile_at = 0;
+  bool lacks_drives = false;  // it keeps objects only on data drives, and has none: see ReportDrives
   bool takes_writes() const { return up && !sidelined; }
-  bool has_share() const { return placed && !draining && vnodes > 0; }
+  bool has_share() const { return placed && !draining && !lacks_drives && vnodes > 0; }
   friend bool operator==(const Member&, const Member&) = default;
   static void fields(auto& m, auto& f) {
     f(m.id, m.incarnation, m.address, m.zone, m.vnodes, m.witness, m.up, m.placed, m.draining, m.left, m.has_keys,
@@ -74,6 +75,7 @@ struct Member {
     f.at(17)(m.newest);
     f.at(50)(m.changed_at);
     f.at(70)(m.lost_volatile_at);
+    f.at(90)(m.lacks_drives);
   }
 };
 

@@ -31,11 +31,14 @@ Result State::apply(std::uint64_t index, const Command& command) {
   SD_ASSERT(index > applied, "commands are applied in the order of the log");
   applied = index;
   if (const auto answer = outcomes.admit(command)) return *answer;
+  const bool was_recovering = epochs.size() > 1;
   const Result result = command.body.visit([&](const auto& body) { return perform_any(*this, index, body); });
   if (!command.body.is<MarkJournals, MarkScrub>()) {  // these are frequent, and change nothing that a recall looks at
     recall_needed_members(*this, index);
     lift_barriers(*this);
   }
+  if (was_recovering && epochs.size() == 1) note_event(*this, "recovery has finished");
+  note_command(*this, command, result.status);
   outcomes.note(command, result);
   return result;
 }

@@ -94,6 +94,11 @@ class State {
   std::map<NodeId, std::uint64_t> storage_lost_at;   // that of its last report of a loss, unless the drives are back
   std::map<NodeId, std::uint64_t> drives_missed_at;  // that of the first report with all its missing drives
   std::vector<NodeId> former_members;                // the latest ones: their data directories can be salvaged
+  // From operations_level on:
+  std::map<NodeId, Reservation> reservations;  // of members
+  std::vector<Mute> mutes;
+  std::map<std::uint64_t, Invitation> invitations;
+  Events events;
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
@@ -219,6 +224,10 @@ class State {
     f.at(88).list(s.former_members, limits::max_members);
     f.at(89).map(s.storage_lost_at, limits::max_members);
     f.at(90).map(s.drives_missed_at, limits::max_members);
+    f.at(91).map(s.reservations, limits::max_members);
+    f.at(92).list(s.mutes, Mute::max_count);
+    f.at(93).map(s.invitations, Invitation::max_count);
+    f.at(94).list(s.events.all, Events::max_count);
     if (f.level >= next_level) f.at(1000)(s.level_since);
   }
 };

@@ -266,7 +266,7 @@ TEST_F(ClusterState, EveryCommandSurvivesItsEncoding) {
     encode(*command, again);
     EXPECT_EQ(again, encoded);
     EXPECT_FALSE(decode_command(encoded.substr(0, encoded.size() - 1)));
-    EXPECT_FALSE(decode_command(encoded + "\x30\x01"));
+    EXPECT_FALSE(decode_command(encoded + "\x78\x01"));
   }
 }
 

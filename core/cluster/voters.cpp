@@ -116,7 +116,7 @@ std::optional<VoterChange> best_change(std::span<const VoterCandidate> members, 
   if (gone && voters > 3 && live <= voters / 2 + 1) return put_out(gone);
   // Until it has lost its vote, it cannot leave the node list.
   if (const VoterCandidate* retired = first_voter(members, [](const auto& m) { return m.gone && m.draining; });
-      retired && voters > 3)
+      retired && (voters > 3 || (retired->drained && live == voters - 1)))
     return put_out(retired);
   if (voters % 2 == 0 && voters > wanted) {
     if (gone && voters > 2) return put_out(gone);

@@ -12,7 +12,7 @@
 //   died then, only itself could help, and not the one that was down first.
 // - A change leaves a majority of those that vote then alive: else it could not be committed, nor anything after it.
 // - Without a successor a voter that is down keeps its vote, unless the others need each other (then fewer voters need
-//   fewer of them).
+//   fewer of them), or it was drained: that is how a cluster shrinks.
 //
 // A pure function; the caller makes one change at a time, and asks again when it has been committed.
 #pragma once
@@ -36,6 +36,7 @@ struct VoterCandidate {
   bool gone = false;      // down for so long that its vote is better given to another
   bool ready = false;     // it has said that its log is (nearly) complete
   bool leads = false;     // never put out
+  bool drained = false;   // all its data is elsewhere
 };
 
 struct PoolStake {

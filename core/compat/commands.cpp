@@ -61,7 +61,12 @@ std::optional<Command> from_bytes(std::string_view bytes) {
 // A mirror's manifest is limited by its positional size, so its tagged form can be too large for a log entry.
 std::optional<std::string> encode_command(const cluster::Command& command, Level level) {
   std::string tagged, kept;
-  encode(command, tagged);
+  if (level >= operations_level) {
+    encode(command, tagged);
+    if (tagged.size() <= limits::max_command) return tagged;
+    tagged.clear();
+  }
+  encode(command, tagged, false);
   if (level >= tagged_level && tagged.size() <= limits::max_command) return tagged;
   const auto body = command.body.visit([](const auto& each) { return released_commands::body_of(each); });
   if (!body) return std::nullopt;

@@ -81,7 +81,8 @@ void for_each_request(BufferPool& pool, auto&& f) {
     if constexpr (carries_data<T>) request.data = {pool.copy_of("some "), pool.copy_of("data")};
     // Requests that no release has had exist only in tagged form.
     if constexpr (!among<T, Unsupported, SetScrubPeriod, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss,
-                         VdiLoss, AcknowledgeLoss, LossPreview, MirrorConfirm>)
+                         VdiLoss, AcknowledgeLoss, LossPreview, MirrorConfirm, SafetyQuery, ReserveNodes, ReleaseNodes,
+                         MuteFindings, EventList, CreateInvitation, DeleteInvitation, InvitationList, RedeemInvitation>)
       f(SdRequest(std::move(request)));
   });
 }
@@ -151,7 +152,7 @@ TEST(ClientProtocol, EveryRequestComesBackAsItWas) {
     EXPECT_EQ(decoded->request.index(), request.index());
     EXPECT_EQ(encode_request(decoded->header, decoded->request), body);
   });
-  EXPECT_EQ(count, SdRequest::count - 10);
+  EXPECT_EQ(count, SdRequest::count - 19);
   EXPECT_FALSE(has_positional_form(SetScrubPeriod{1}));
   EXPECT_FALSE(has_positional_form(NodeDiskChange{"/d", DiskChange::plug, {.salvage = true}})) << "it would be plugged";
 }

@@ -16,6 +16,7 @@ bool may_ask_for(const cluster::State& state, NodeId from, const cluster::Comman
   if (const auto* labels = command.body.get_if<SetLabels>()) return labels->id == from;
   if (const auto* mark = command.body.get_if<MarkJournals>()) return mark->id == from;
   if (const auto* mark = command.body.get_if<MarkScrub>()) return mark->id == from;
+  if (const auto* report = command.body.get_if<ReportDrives>()) return report->id == from;
   if (const auto* pass = command.body.get_if<PassBarrier>()) return pass->node == from;
   if (const auto* evacuate = command.body.get_if<Evacuate>()) return evacuate->id == from;
   if (const auto* attach = command.body.get_if<AttachHolder>()) return attach->connection.node == from;

@@ -7,8 +7,10 @@
 
 namespace sd::control {
 
-void Context::propose(Time now, cluster::CommandBody body) {
-  auto bytes = compat::encode_command({identity.id(), identity.incarnation(), 0, std::move(body)}, state.level);
+void Context::propose(Time now, cluster::CommandBody body, cluster::Origin origin) {
+  origin.wall_s = wall_s;
+  auto bytes = compat::encode_command({identity.id(), identity.incarnation(), 0, std::move(body), std::move(origin)},
+                                      state.level);
   if (bytes) propose(now, std::move(*bytes));
 }
 

@@ -62,6 +62,12 @@ struct Context {
   Stage stage = Stage::opening;
   raft::Index written_off_at = 0;             // peer::LogWrittenOff::committed
   std::vector<Endpoint> former_members = {};  // client ports, by the log copy of a node that has lost its log
+  std::uint64_t wall_s = 0;                   // by this node's clock, for events; 0: unknown
+  // A node of a formatted cluster has connected, as it does to the address of one of its members.
+  struct {
+    Endpoint address = {};
+    Time until = 0;
+  } claimant = {};
   Effects fx = {};
 
   NodeId self() const { return identity.id(); }
@@ -69,11 +75,13 @@ struct Context {
   bool is_member() const { return state.is_up(identity.id(), identity.incarnation()); }
   // The node has lost its log, and with it its votes. It ignores Raft until it gets peer::LogWrittenOff.
   bool awaits_write_off() const { return identity.has_lost_log() && written_off_at == 0; }
+  // This node has probably begun a cluster by mistake, after losing its data directory.
+  bool is_claimed(Time now) const { return !state.formatted && now < claimant.until; }
   void send(NodeId to, peer::Message&& message) { outbox.messages.emplace_back(to, std::move(message)); }
   [[gnu::cold]] void log(LogLine::Level level, std::string text) { fx.log.push_back({level, std::move(text)}); }
 
   // Of the node itself: may be lost, is repeated by whoever needs it, and does no harm twice.
-  void propose(Time now, cluster::CommandBody body);
+  void propose(Time now, cluster::CommandBody body, cluster::Origin origin = {});
   // Encoded, by the node or by others.
   void propose(Time now, std::string command);
   // Without this node the others that are up still are a majority of the voters. If not, its leaving helps nobody: they

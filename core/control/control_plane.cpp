@@ -204,6 +204,7 @@ void ControlPlane::on_raft(Time now, NodeId from, const peer::RaftFrame& frame) 
 // --- Steps
 
 void ControlPlane::tick(Time now) {
+  context_.wall_s = ticker_.wall_s(now);
   if (!context_.identity.has_lost_log()) context_.raft->abstain(awaits_refusal(now));
   if (inherited_) give_up_inherited();
   ask_for_lease(now);
@@ -349,10 +350,11 @@ bool ControlPlane::adopts() const {
 
 // --- Proposals
 
-std::uint64_t ControlPlane::propose(Time now, cluster::CommandBody body) {
+std::uint64_t ControlPlane::propose(Time now, cluster::CommandBody body, cluster::Origin origin) {
   if (context_.stage != Stage::running) return 0;
-  const std::uint64_t number =
-      proposals_.add(now, context_.self(), context_.identity.incarnation(), std::move(body), context_.state.level);
+  origin.wall_s = ticker_.wall_s(now);
+  const std::uint64_t number = proposals_.add(now, context_.self(), context_.identity.incarnation(), std::move(body),
+                                              context_.state.level, std::move(origin));
   if (number != 0) send_proposals(now);
   return number;
 }
@@ -388,6 +390,12 @@ std::vector<NodeId> ControlPlane::unreachable_voters() const {
     if (!address || !context_.links.up(*address)) missing.push_back(node);
   }
   return missing;
+}
+
+bool ControlPlane::reaches_a_seed() const {
+  return std::ranges::any_of(context_.options.seeds, [&](const Endpoint& seed) {
+    return context_.links.up({seed.address, static_cast<std::uint16_t>(seed.port + 1)});
+  });
 }
 
 std::vector<NodeId> ControlPlane::gone_members() const {

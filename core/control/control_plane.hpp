@@ -71,16 +71,20 @@ class ControlPlane {
   void on_propose(Time now, NodeId from, peer::Propose&& proposal);
   // Nobody listens at this peer port, or the process that did is over. Believed if both are so.
   void on_gone(Time now, const Endpoint& peer);
+  // A node of another, formatted cluster has connected. Those greet their seeds once a minute.
+  void on_other_cluster(Time now, const Endpoint& from) { context_.claimant = {from, now + seconds(120)}; }
   // Some member can be reached only through `via`.
   void on_cut_link(Time now, NodeId via) { leader_.on_cut_link(now, via); }
 
   // --- What this node asks for
 
   // The outcome is told by `outcomes`; 0: too busy, or not running.
-  std::uint64_t propose(Time now, cluster::CommandBody body);
+  std::uint64_t propose(Time now, cluster::CommandBody body, cluster::Origin origin = {});
   void forget_proposal(std::uint64_t number) { proposals_.forget(number); }
   // Of the node itself: see Context.
-  void propose_untracked(Time now, cluster::CommandBody body) { context_.propose(now, std::move(body)); }
+  void propose_untracked(Time now, cluster::CommandBody body, cluster::Origin origin = {}) {
+    context_.propose(now, std::move(body), std::move(origin));
+  }
   std::vector<Proposals::Outcome>& outcomes() { return proposals_.done(); }
   // For an operator who has lost the majority of the voters for good. The `survivors` keep their share of the data
   // until they rejoin. Empty, or why not.
@@ -123,6 +127,9 @@ class ControlPlane {
   std::vector<Endpoint> known_nodes() const;              // client ports, also from entries that are not applied
   std::vector<NodeId> unreachable_voters() const;         // while there is no leader
   std::vector<NodeId> gone_members() const;               // up in the state, and nobody listens where they listened
+  std::string claimant(Time now) const { return context_.is_claimed(now) ? to_string(context_.claimant.address) : ""; }
+  std::string unreachable_joiners(Time now) const { return leader_.joiners().unreachable(now); }
+  bool reaches_a_seed() const;
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
 

@@ -7,6 +7,7 @@
 #include "core/base/sim_probe.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/voter_pools.hpp"
+#include "core/compat/commands.hpp"
 #include "core/control/lease.hpp"
 #include "core/peer/introduction.hpp"
 
@@ -58,7 +59,8 @@ void Leader::lead(Time now) {
   const raft::Config& config = context_.raft->config();
   leadership_->watch_absent(now, context_.state, config.voters, config.learners);
   const auto* self = context_.state.member(context_.self());
-  if ((context_.stage == Stage::leaving || (self && (self->draining || self->sidelined))) && hand_over(now)) return;
+  const bool should_yield = self && (self->draining || self->sidelined || is_in_maintenance(context_.state, self->id));
+  if ((context_.stage == Stage::leaving || should_yield) && hand_over(now)) return;
   manage_voters(now);
   remove_silent(now);
   expel_absent(now);
@@ -75,6 +77,7 @@ bool Leader::hand_over(Time now) {
   for (const NodeId node : context_.raft->config().voters) {
     const auto* member = context_.state.member(node);
     if (node == context_.self() || !member || !member->takes_writes() || member->draining) continue;
+    if (is_in_maintenance(context_.state, node) && context_.stage != Stage::leaving) continue;
     if (context_.raft->hand_over(now, node, context_.fx.raft)) return true;
   }
   return false;
@@ -136,6 +139,7 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   context_.book.hear(request.id, request.address);
   if (state.is_up(request.id, request.incarnation) || request.newest < state.level) return;
   const auto* known = state.member(request.id);
+  if (!known && request.id != context_.self() && context_.is_claimed(now)) return;
   // That it has started anew, and what its disk has seen, only a member itself may say: its last incarnation ends with
   // that. Who passes on what others say may make it up. This node now knows where it is said to be, and calls it; then
   // it knows whom to ask.
@@ -154,6 +158,9 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   // Let in once it has (nearly) all of the log, so that it is of use at once. One that was let in before need not say
   // again that it holds some.
   const raft::Raft& raft = *context_.raft;
+  const bool has_replied = request.id == context_.self() || (raft.match(request.id) > 0 && hears(now, request.id));
+  if (joiners_.on_request(now, request.address, has_replied))
+    context_.log(LogLine::Level::warning, joiners_.unreachable(now));
   if (known ? raft.match(request.id) + close_to_commit < raft.commit_index() : !holds_log(request.id)) return;
   // A node that replies late or not at all could not keep a lease, and would hold up writes until its next removal.
   if (raft.contact(request.id, now) + Lease::longest_round_trip(context_.options.lease) <= now &&
@@ -314,12 +321,26 @@ cluster::VoterCandidate Leader::candidate(Time now, NodeId node, bool voter) con
     c.zone = member->zone;
     c.up = member->up && (hears(now, node) || SD_BUG(promote_unheard));
     c.draining = member->draining || context_.state.is_replaced(*member);
+    c.drained = context_.state.is_drained(node);
   }
   // One that stopped cleanly is likely to be back soon, and others may stop just now: its vote is given away no sooner
   // than that of one that lost its power. Only one that was drained is not awaited.
   c.gone = !c.up && ((member && ((member->left && member->draining) || context_.state.is_replaced(*member))) ||
                      leadership_->absent_for(now, node) >= context_.options.voter_patience);
+  c.up = c.up && !is_reserved(context_.state, node, cluster::Reservation::Kind::stop);
   return c;
+}
+
+// Its proposer judges it by the voters as of that entry.
+bool Leader::has_pending_reservation() const {
+  const raft::Raft& raft = *context_.raft;
+  if (context_.state.level < operations_level) return false;
+  for (raft::Index i = std::max(context_.state.applied, raft.snapshot_index()) + 1; i <= raft.last_index(); ++i) {
+    const raft::Entry& entry = raft.entry(i);
+    const auto command = entry.kind == raft::Entry::Kind::command ? compat::decode_command(entry.data) : std::nullopt;
+    if (command && command->body.is<cluster::Reserve>()) return true;
+  }
+  return false;
 }
 
 void Leader::manage_voters(Time now) {
@@ -337,7 +358,7 @@ void Leader::manage_voters(Time now) {
   std::vector<cluster::PoolStake> pools;
   for (auto& [id, stake] : cluster::pool_stakes(context_.state)) pools.push_back(std::move(stake));
   most = std::min(most, cluster::voters_that_survive_a_pool(candidates, pools));
-  if (const auto change = cluster::next_voter_change(candidates, most, pools))
+  if (const auto change = cluster::next_voter_change(candidates, most, pools); change && !has_pending_reservation())
     change_vote(now, change->id, change->promote);
 }
 

@@ -5,6 +5,7 @@
 
 #include "core/cluster/voters.hpp"
 #include "core/control/context.hpp"
+#include "core/control/joiner_watch.hpp"
 #include "core/control/leadership.hpp"
 
 namespace sd::control {
@@ -40,6 +41,7 @@ class Leader {
   void on_own_clean(std::uint64_t clean);
   // Of the last entry that was applied.
   void on_applied(std::uint64_t term) { applied_term_ = term; }
+  const JoinerWatch& joiners() const { return joiners_; }
 
  private:
   Leadership::Elected elected() const;
@@ -52,6 +54,7 @@ class Leader {
   bool hand_over(Time now);
   void step_down_if_too_slow(Time now, NodeId refused, Incarnation incarnation);
   cluster::VoterCandidate candidate(Time now, NodeId node, bool voter) const;
+  bool has_pending_reservation() const;
   void manage_voters(Time now);
   void remove_silent(Time now);
   void expel_absent(Time now);
@@ -67,6 +70,7 @@ class Leader {
     Time since = 0;
     std::uint64_t term = 0;
   } followed_;
+  JoinerWatch joiners_;
   std::uint64_t applied_term_ = 0;
   Time may_yield_at_ = 0;  // for a cut link
 };

@@ -134,6 +134,7 @@ std::vector<NodeId> Leadership::to_expel(Time now, const cluster::State& state) 
   std::vector<NodeId> found;
   for (const auto& [id, member] : state.members) {
     if (member.up || !member.placed || absent_for(now, id) < milliseconds(state.grace_ms)) continue;
+    if (is_in_maintenance(state, id)) continue;
     if (due(watches_[id].expel_proposed, now, repeat)) found.push_back(id);
   }
   return found;

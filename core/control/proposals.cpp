@@ -13,8 +13,9 @@ constexpr Time leader_patience = seconds(5);  // longer than an election takes
 constexpr Time give_up = seconds(30);
 }  // namespace
 
-std::uint64_t Proposals::add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body, Level level) {
-  auto bytes = compat::encode_command({self, incarnation, next_, std::move(body)}, level);
+std::uint64_t Proposals::add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body, Level level,
+                             cluster::Origin origin) {
+  auto bytes = compat::encode_command({self, incarnation, next_, std::move(body), std::move(origin)}, level);
   if (!bytes || proposals_.size() >= max_under_way) return 0;
   const std::uint64_t number = next_++;
   Proposal proposal;

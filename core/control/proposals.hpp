@@ -23,7 +23,8 @@ class Proposals {
 
   // The number by which its outcome is told, in every incarnation from 1; 0: too many under way,
   // or the command has no format at that level.
-  std::uint64_t add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body, Level level);
+  std::uint64_t add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body, Level level,
+                    cluster::Origin origin = {});
   // Those that are due: `reachable` says whether there is a leader to send to.
   void send(Time now, bool reachable, const std::function<void(const std::string& command)>& send);
   // Whoever asked is gone: it is not sent again. (It may be carried out yet, once.)

@@ -258,9 +258,11 @@ void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64
 std::uint64_t Disks::space_left() const {
   const bool all_emptied = std::ranges::all_of(disks_.all, &Disk::emptying);
   std::uint64_t most = 0;
-  for (const Disk& disk : disks_.all)
+  for (const Disk& disk : disks_.all) {
+    if (disk.number == 0 && is_first_barred_) continue;
     if (disks_.all.size() == 1 || (disk.used && (!disk.emptying || all_emptied)))
       most = std::max(most, disk.store->space_left());
+  }
   return most;
 }
 

@@ -64,6 +64,8 @@ class Disks final : public StoreCalls {
   Incarnation lost_writes() const { return lost_writes_; }
   // Its objects go to the other disks, and new ones too; or no longer.
   void empty(std::uint8_t number, bool on);
+  // Disk 0 counts as full, also when no other is left.
+  void bar_first() { is_first_barred_ = true; }
   // It is not used any more. Whatever is still there is lost to this node; then it is named by `take_failed`.
   void take_out(Time now, std::uint8_t number, std::string why, StoreEffects& out);
   bool is_empty(std::uint8_t number) const;  // nothing is left there, not even files
@@ -178,6 +180,7 @@ class Disks final : public StoreCalls {
   Random random_;
   std::uint8_t store_loops_ = 0;
   ShardIndex shards_ = 1;
+  bool is_first_barred_ = false;
   std::shared_ptr<const disks::DriveMap> map_;
   std::vector<LoopOrder> orders_;
   disks::DiskRing disks_;

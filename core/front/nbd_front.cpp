@@ -446,7 +446,8 @@ std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& w
   if (!host_.state().formatted) return std::unexpected(Status::not_formatted);
   const cluster::Vdi* vdi = disk_of(name.vdi);
   // A client does not learn which names there are.
-  const bool restricted = who.role == access::Role::client || who.role == access::Role::mirror;
+  const bool restricted =
+      who.role == access::Role::client || who.role == access::Role::mirror || who.role == access::Role::token;
   if (!vdi || is_staging(*vdi)) return std::unexpected(restricted ? Status::forbidden : Status::not_found);
   const access::Use use = use_of(who, *vdi);
   if (use == access::Use::none) return std::unexpected(Status::forbidden);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 #include <utility>
 
 #include "core/api/internal_vdis.hpp"
@@ -14,6 +13,8 @@
 #include "core/health/drive_findings.hpp"
 #include "core/health/loss_findings.hpp"
 #include "core/health/mirror_findings.hpp"
+#include "core/health/muting.hpp"
+#include "core/health/operation_findings.hpp"
 #include "core/health/pool_findings.hpp"
 #include "core/health/schedule_status.hpp"
 #include "core/health/service_findings.hpp"
@@ -105,6 +106,8 @@ void Check::service() {
             "then continue from the cluster state on their drives with " +
             advise(remedy::replace_log) + " (docs/disasters.md)",
         self_);
+  } else if (status_.is_unreached && !status_.starting) {
+    add(Severity::error, "NO_MAJORITY", "this node " + status_.trouble, self_);
   } else if (status_.leader_id == 0 && !status_.starting) {
     advise(remedy::start_node);
     add(Severity::error, "NO_MAJORITY",
@@ -113,7 +116,9 @@ void Check::service() {
             all_vdis_wait(state_) + ". If they are lost for good, run " + advise(remedy::replace_log),
         self_);
   }
-  if (!state_.formatted && status_.leader_id != 0)
+  if (const std::string why = why_not_format(status_); !why.empty() && !state_.formatted && status_.leader_id != 0)
+    add(Severity::error, "OTHER_CLUSTER", why, self_);
+  else if (!state_.formatted && status_.leader_id != 0)
     add(Severity::error, "NOT_FORMATTED", "the cluster is not formatted; run `dog cluster format`");
   if (state_.shut_down) add(Severity::error, "SHUT_DOWN", "the cluster is shut down; start its nodes again");
   if (state_.formatted && !state_.shut_down && !status_.serving && !status_.trouble.empty())
@@ -161,7 +166,8 @@ void Check::down(const cluster::Member& member) {
   const std::string share = member.vnodes == 0 ? ""
                             : !member.placed
                                 ? (others_can_take_data_of(member) ? "; its data is assigned to other nodes" : "")
-                            : state_.epochs.size() > 1 ? ""
+                            : is_in_maintenance(state_, member.id) ? "; it keeps its data until its maintenance ends"
+                            : state_.epochs.size() > 1             ? ""
                                                        : "; its data is not reassigned until the grace time ends";
   advise(remedy::start_node, member.id);
   add(Severity::error, "NODE_DOWN",
@@ -180,6 +186,7 @@ void Check::protection() {
 void Check::members() {
   add_slow_findings(state_, status_, report_.findings);
   add_pool_findings(state_, status_, tally_, report_.findings);
+  add_operation_findings(state_, status_, tally_, report_.findings);
   std::size_t count = 0;
   for (const auto& [id, member] : state_.members)
     if (!member.up && ++count <= max_named) down(member);
@@ -198,7 +205,8 @@ void Check::members() {
     }
   for (const auto& [id, member] : state_.members) {
     if (!member.draining || !member.up) continue;
-    const bool drained = state_.is_drained(id);
+    const bool drained = state_.is_drained(id) &&
+                         (std::ranges::count(status_.voters, id) == 0 || is_vote_spare(state_, status_.voters, id));
     add(Severity::note, drained ? "NODE_DRAINED" : "NODE_DRAINING",
         "node " + node_text(member) + (drained ? " is drained and can be stopped" : " is being drained"),
         to_string(member.address));
@@ -365,7 +373,7 @@ void Check::orphans() {
 }
 
 void Check::advice() {
-  if (const Level possible = state_.possible_level(); possible > state_.level)
+  if (const Level possible = state_.possible_level(); possible > state_.level && state_.formatted)
     add(Severity::note, "NOT_FINALIZED",
         "all nodes support format level " + std::to_string(possible) + ", and the cluster is at level " +
             std::to_string(state_.level) +
@@ -381,10 +389,11 @@ void Check::advice() {
 }
 
 CheckReport Check::sorted() const {
-  CheckReport sorted;
-  for (const Severity severity : {Severity::error, Severity::warning, Severity::note})
-    std::ranges::copy_if(report_.findings, std::back_inserter(sorted.findings),
-                         [&](const Finding& finding) { return finding.severity == severity; });
+  CheckReport sorted = report_;
+  sorted.summary = summarize_service(state_, status_, tally_);
+  add_mutes(state_, sorted);
+  apply_mutes(sorted);
+  std::ranges::stable_sort(sorted.findings, std::greater(), &Finding::severity);
   return sorted;
 }
 
@@ -445,6 +454,7 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
     recovering->text += ". " + full;
   for (Finding& finding : joined.findings)
     if (finding.code == no_spare_code) finding.severity = Severity::warning;
+  apply_mutes(joined);
   std::ranges::stable_sort(joined.findings, std::greater(), &Finding::severity);
   return joined;
 }

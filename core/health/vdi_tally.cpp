@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/cluster/copy_limit.hpp"
 #include "core/cluster/min_copies.hpp"
 #include "core/cluster/pools.hpp"
 
@@ -37,6 +38,11 @@ TallyPass::TallyPass(const cluster::State& state)
       weakness_(weakness_finder(state)),
       waits_(state) {
   may_lack_spare_ = std::ranges::any_of(state.kinds(), [&](const auto* vdi) { return has_no_spare(*vdi); });
+  may_be_below_default_ = std::ranges::any_of(state.kinds(), [&](const auto* vdi) { return is_below_default(*vdi); });
+}
+
+bool TallyPass::is_below_default(const cluster::Vdi& vdi) const {
+  return requested_redundancy(vdi).parity < default_redundancy(state_, state_.pools.at(vdi.pool)).parity;
 }
 
 bool TallyPass::has_no_spare(const cluster::Vdi& vdi) {
@@ -65,7 +71,15 @@ void TallyPass::count_waits(const cluster::Vdi& vdi) {
 }
 
 void TallyPass::count_degradation(const cluster::Vdi& vdi) {
-  const auto lasting = lasting_ ? lasting_(vdi) : std::nullopt, now = now_ ? now_(vdi) : std::nullopt;
+  const auto unexpected = [&](const cluster::ShortfallFinder& finder) {
+    const auto found = finder ? finder(vdi) : std::nullopt;
+    return found && found->available < expected_redundancy(state_, found->pool, found->wanted).size() ? found
+                                                                                                      : std::nullopt;
+  };
+  const auto lasting = unexpected(lasting_), now = unexpected(now_);
+  if (now)
+    tally_.least_spare =
+        std::min(tally_.least_spare, now->available - cluster::min_replicas(now->wanted, spare_replicas(state_, vdi)));
   PoolTally& pool = tally_.pools[vdi.pool];
   pool.degraded_now += now ? 1 : 0;
   if (now && now != lasting) {
@@ -98,11 +112,14 @@ void TallyPass::count(const cluster::Vdi& vdi) {
     pool.shares_other_pool.add(with_note(other->name));
   if (const cluster::Vdi& last = final_entry(state_, vdi); may_lack_spare_ && vdi.takes_writes() && has_no_spare(last))
     pool.no_spare.add(with_note("needs " + std::to_string(min_replicas(state_, last))));
+  if (may_be_below_default_ && vdi.takes_writes() && vdi.successor == 0 && is_below_default(vdi))
+    pool.below_default.add(with_note(to_string(requested_redundancy(vdi))));
 }
 
 bool TallyPass::step(std::size_t entries) {
   constexpr std::size_t objects_per_entry = 64;  // these cost about the same
-  if (!lasting_ && !now_ && !weakness_ && !may_lack_spare_ && waits_.finds_nothing() && state_.pools.size() == 1)
+  if (!lasting_ && !now_ && !weakness_ && !may_lack_spare_ && !may_be_below_default_ && waits_.finds_nothing() &&
+      state_.pools.size() == 1)
     return true;
   auto at = state_.vdis.lower_bound(next_);
   const std::size_t work_before = waits_.work();

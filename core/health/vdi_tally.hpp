@@ -40,6 +40,7 @@ struct PoolTally {
   DegradedGroup until_recovered;
   std::uint32_t degraded_now = 0;
   NameList weak_vdis, weak_snapshots, shares_other_pool, no_spare;
+  NameList below_default;  // they survive fewer failures than new VDIs of the pool
   // Their requests wait for data, on these nodes. The trash counts as snapshots.
   NameList waiting_vdis, waiting_snapshots;
   std::set<NodeId> awaited;
@@ -51,7 +52,8 @@ struct PoolTally {
 
 struct VdiTally {
   std::map<cluster::PoolId, PoolTally> pools;
-  DegradedGroup until_recovered;  // of all pools
+  DegradedGroup until_recovered;         // of all pools
+  int least_spare = limits::max_copies;  // replicas above the minimum, of the degraded data that has the fewest
 
   const PoolTally& of(cluster::PoolId pool) const;
 };
@@ -67,6 +69,7 @@ class TallyPass {
 
  private:
   bool has_no_spare(const cluster::Vdi& vdi);
+  bool is_below_default(const cluster::Vdi& vdi) const;
   void count_waits(const cluster::Vdi& vdi);
   void count_degradation(const cluster::Vdi& vdi);
   void count(const cluster::Vdi& vdi);
@@ -77,7 +80,7 @@ class TallyPass {
   WaitFinder waits_;
   std::map<cluster::PoolId, std::size_t> zones_, storage_domains_;
   std::map<std::pair<cluster::PoolId, std::uint8_t>, std::size_t> writers_;  // by the number of replicas
-  bool may_lack_spare_ = false;
+  bool may_lack_spare_ = false, may_be_below_default_ = false;
   Vid next_ = 0;
   VdiTally tally_;
 };

@@ -97,7 +97,7 @@ class Site final : public client::Backend {
   NodeStatus status() const override { return {}; }
   std::uint8_t default_copies() const override { return 0; }
   Random& random() override { return random_; }
-  std::uint64_t propose(cluster::CommandBody body) override {
+  std::uint64_t propose(cluster::CommandBody body, cluster::Origin) override {
     work_.emplace_back(
         [this, result = apply(std::move(body))](auto& out) { service_.on_proposed(1, result, *this, out); });
     return 1;

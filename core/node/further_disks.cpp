@@ -97,7 +97,8 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
   const std::string reuse = entry.has_extents ? "run `dog node md plug --wipe`" : "empty it and run `dog node md plug`";
   if (!label)
     return refuse(entry, "it has no valid drive label and may be a node's data directory: choose another directory");
-  if (label->node != identity_.id())
+  entry.is_foreign = label->node != identity_.id();
+  if (entry.is_foreign)
     return refuse(entry, "it belongs to node " + id_text(label->node) +
                              ". If that node has lost its data directory, start with an empty one and "
                              "--rebuild-directory. To reuse the drive here instead, wait until `dog cluster check` "

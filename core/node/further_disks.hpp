@@ -45,6 +45,7 @@ class FurtherDisks {
     bool expected = false;      // named at the start, or plugged in place of a failed drive
     bool has_replaced = false;  // a former drive
     bool is_stale = false;      // refused, because the node has continued without it
+    bool is_foreign = false;    // refused, because it belongs to another node
     // Of its label:
     Incarnation previous = 0;
     bool fresh = false;

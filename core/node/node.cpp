@@ -187,6 +187,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
   report_storage_loss(now);
+  report_drives(now);
   if (auto marks = storage.new_marks(now, false)) control.propose_untracked(now, std::move(*marks));
   replica->keep_free(storage.keep_free());
   write_log_copies(now);
@@ -336,6 +337,8 @@ void Node::use_extents(std::uint8_t disk, ExtentDrive sizes) { impl_->storage.us
 
 void Node::set_store_name(std::uint8_t disk, std::string_view name) { impl_->storage.set_store_name(disk, name); }
 
+void Node::set_serial(std::uint8_t disk, std::string serial) { impl_->storage.set_serial(disk, std::move(serial)); }
+
 void Node::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk,
                      std::uint64_t free_inodes) {
   impl_->storage.set_space(disk, free_bytes, total_bytes, free_inodes);
@@ -479,7 +482,7 @@ void Node::stop(Time now, Effects& effects) {
 bool Node::order(Time now, cluster::CommandBody body, Effects& effects) {
   if (!impl_->control.opened()) return false;
   impl_->begin(now, effects);
-  const bool taken = impl_->fronts.propose(std::move(body)) != 0;
+  const bool taken = impl_->fronts.propose(std::move(body), {}) != 0;
   impl_->settle(now, effects);
   return taken;
 }

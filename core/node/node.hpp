@@ -21,6 +21,7 @@
 // Every call appends to the Effects it is given; perform them, in the order disk, keys, dial, output, close, resume,
 // before or after the next call as you like. Calls never block and never throw; nothing is re-entrant.
 #pragma once
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -114,6 +115,7 @@ struct Security {
   bool nbd_plain = true;    // NBD clients need no TLS, unless the cluster is secure
   bool exposed = false;     // others than this machine reach its ports
   NodeId node = 0;          // who this node must be, as its certificate says; 0: anybody
+  std::function<std::string(access::Role, const std::string& name)> key_file_for = {};  // see client::Backend
 };
 
 // A disk besides that of the data directory, as the driver has found it at the start.
@@ -257,6 +259,7 @@ class Node final : public Shard {
   // pass the drive's size to set_space as both `free_bytes` and `total_bytes`. Say it again when the drive has grown.
   void use_extents(std::uint8_t disk, ExtentDrive sizes);
   void set_store_name(std::uint8_t disk, std::string_view name);  // for DiskStatus::store
+  void set_serial(std::uint8_t disk, std::string serial);         // for DiskStatus::serial
   // of the file system that holds this disk; say it every second or so
   void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk = 0,
                  std::uint64_t free_inodes = UINT64_MAX);

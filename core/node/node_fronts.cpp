@@ -123,8 +123,8 @@ std::string Node::Impl::Fronts::dismiss_drive(const std::string& name) {
 }
 
 std::string Node::Impl::Fronts::change_disk(const std::string& path, client::DiskChange change,
-                                            const client::DriveSetup& setup) {
-  return node_.phase == Phase::running ? node_.storage.change(node_.now_, path, change, setup)
+                                            const client::DriveSetup& setup, bool force) {
+  return node_.phase == Phase::running ? node_.storage.change(node_.now_, path, change, setup, force)
                                        : "the node is starting or stopping";
 }
 

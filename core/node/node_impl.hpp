@@ -65,8 +65,15 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
     const cluster::State& state() const override { return node_.control.state(); }
     NodeStatus status() const override { return node_.status_at(node_.now_); }
     std::uint8_t default_copies() const override { return node_.options.default_copies; }
-    std::uint64_t propose(cluster::CommandBody body) override {
-      return node_.control.propose(node_.now_, std::move(body));
+    std::uint64_t propose(cluster::CommandBody body, cluster::Origin origin) override {
+      return node_.control.propose(node_.now_, std::move(body), std::move(origin));
+    }
+    void record_event(cluster::RecordEvent event, cluster::Origin origin) override {
+      if (node_.control.running()) node_.control.propose_untracked(node_.now_, std::move(event), std::move(origin));
+    }
+    std::string key_file_for(access::Role role, const std::string& name) const override {
+      const auto& source = node_.options.security.key_file_for;
+      return source ? source(role, name) : "";
     }
     void forget_proposal(std::uint64_t number) override { node_.control.forget_proposal(number); }
     std::uint64_t io(client::IoRequest request) override;
@@ -83,8 +90,8 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
     void empty_cache() override;
     std::uint16_t vnodes_by_size() const override;
     void stop_node() override { node_.told_to_stop = true; }
-    std::string change_disk(const std::string& path, client::DiskChange change,
-                            const client::DriveSetup& setup) override;
+    std::string change_disk(const std::string& path, client::DiskChange change, const client::DriveSetup& setup,
+                            bool force) override;
     std::string dismiss_drive(const std::string& name) override;
     LogLine::Level log_level() const override { return node_.options.log_level; }
     void set_log_level(LogLine::Level level) override { node_.options.log_level = level; }
@@ -122,6 +129,7 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
     Time leave = never;       // a node that stops asks to leave, even if the log has not confirmed its locks
     Time census = never;      // the stores read the allocations that they do not know
     Time loss_report = 0;     // the log's record of this node's lost drives and writes is compared again
+    Time drives_report = 0;   // likewise, whether it has a drive for objects
     Time next_phase = never;  // a node that stops goes on, whatever is left of this phase
   };
 
@@ -213,6 +221,8 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
   // --- node_status.cpp
   NodeStatus status_at(Time now) const;
   void report_storage_loss(Time now);
+  void report_drives(Time now);
+  bool is_unreached() const;  // see NodeStatus
   std::string trouble_at(Time now) const;
   RecoveryStatus recovery_at(Time now, const ShardCounts& counts) const;
   NodeMetrics metrics_at(Time now);

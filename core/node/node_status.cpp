@@ -1,4 +1,5 @@
 #include "core/admin/cluster_view.hpp"
+#include "core/cluster/drain.hpp"
 #include "core/health/cluster_check.hpp"
 #include "core/health/drive_findings.hpp"
 #include "core/health/mirror_findings.hpp"
@@ -44,13 +45,23 @@ RecoveryStatus Node::Impl::recovery_at(Time now, const ShardCounts& counts) cons
   return r;
 }
 
+bool Node::Impl::is_unreached() const {
+  return control.running() && control.group() == 0 && !control.awaits_write_off() && peers.connected() == 0 &&
+         control.reaches_a_seed();
+}
+
 std::string Node::Impl::trouble_at(Time now) const {
   if (!control.opened()) return "starting";
   if (phase < Phase::running) return "starting: reading the cluster log and the journal";
   if (last_flush == LastFlush::complete) return std::string(stopped_and_flushed);
   if (phase > Phase::running) return "stopping";
+  if (is_unreached())
+    return "has not joined the cluster yet: it reaches a seed, but no leader connects to its peer port " +
+           to_string(Endpoint{options.address.address, static_cast<std::uint16_t>(options.address.port + 1)}) +
+           "; open that port in the firewall, check --advertise, and run `dog cluster check` at the seed";
   if (!control.is_member()) return "has not joined the cluster yet: no node that is part of a majority can be reached";
   if (!control.lease().holds(now)) return "a majority of the cluster cannot be reached, so this node has no lease";
+  if (!control.claimant(now).empty()) return "an existing cluster knows this address; see `dog cluster check`";
   if (!control.state().formatted) return "the cluster is not formatted; run `dog cluster format`";
   if (control.state().shut_down) return "the cluster is shutting down";
   if (evacuating()) return "its VDIs are moving to another node";
@@ -105,6 +116,9 @@ NodeStatus Node::Impl::status_at(Time now) const {
   if (raft.ready()) s.last_term = raft.term_at(s.last_index);
   s.group = raft.group();
   s.stored_level = identity.level();
+  s.other_cluster = control.claimant(now);
+  s.unreachable_joiners = control.unreachable_joiners(now);
+  s.is_unreached = is_unreached();
   s.has_lost_log = control.awaits_write_off();
   if (const auto* copy = control.inherited()) {
     s.last_index = copy->header.index;
@@ -145,6 +159,17 @@ void Node::Impl::report_storage_loss(Time now) {
   }
   if (!is_recorded || recorded->second != loss)
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation(), std::move(loss)});
+}
+
+// The loss of the last drive is in the log first: peering must not take this node for a witness of its old epochs.
+void Node::Impl::report_drives(Time now) {
+  const cluster::State& cluster = control.state();
+  if (!control.is_member() || cluster.level < operations_level || now < due.drives_report) return;
+  const cluster::Member& self = *cluster.member(identity.id());
+  const bool has_none = storage.lacks_drives();
+  if (has_none == self.lacks_drives || (has_none && (!has_successors(cluster, self) || storage.owes_loss()))) return;
+  due.drives_report = now + milliseconds(500);
+  control.propose_untracked(now, cluster::ReportDrives{self.id, self.incarnation, has_none});
 }
 
 NodeMetrics Node::Impl::metrics_at(Time now) {

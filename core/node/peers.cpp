@@ -292,6 +292,7 @@ bool Peers::introduce(Time now, StreamId stream, InLink& in, const peer::Hello* 
   // introduction. It may answer in the same way, so not too often.
   const bool stranger =
       answer == peer::Welcome::no && hello && self.group != 0 && hello->group != 0 && hello->group != self.group;
+  if (stranger && hello->level > first_level) control_.on_other_cluster(now, hello->address);
   const bool outdated = stranger && hello->group == self.replaced_group;
   if (const auto replaced = outdated ? control_.replaced_log() : std::nullopt)
     links_for(fx).send(now, peer_port_of(hello->address), *replaced);

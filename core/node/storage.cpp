@@ -82,6 +82,7 @@ Disks& Storage::open(Time now, Effects& fx) {
               options_.directory, spaces_[0].extents);
   store_->set_lost_writes(identity_.lost_writes());
   store_->empty(0, options_.disks_only || identity_.first_is_emptied());
+  if (options_.disks_only) store_->bar_first();
   use_further_disks(now);
   if (further_.misses_some()) {
     store_->miss(0);
@@ -353,7 +354,7 @@ void Storage::tick(Time now, Effects& fx) {
 }
 
 std::string Storage::change(Time now, const std::string& path, client::DiskChange change,
-                            const client::DriveSetup& setup) {
+                            const client::DriveSetup& setup, bool force) {
   using Change = client::DiskChange;
   if (options_.vnodes == 0) return "this node is a gateway and stores no data";
   const auto entry = std::ranges::find_if(further_.entries(), [&](const FurtherDisks::Entry& disk) {
@@ -377,7 +378,8 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
   if (first && change == Change::fill && options_.disks_only) return "the node runs with --disks-only";
   const bool empties = change != Change::fill;
   const std::uint8_t number = first ? 0 : entry->number;
-  if (change == Change::unplug_now && !store_->is_empty(number) && !can_do_without_a_disk(true))
+  if (change == Change::unplug_now && !store_->is_empty(number) && !can_do_without_a_disk(true) &&
+      !(force && identity_.level() >= ranges_level))
     return "some objects have no other copy right now" + with_one_copy(state_) +
            ": see `dog cluster check`, or unplug without --now to drain the drive first";
   const std::vector<Disks::Info> all = store_->infos();
@@ -392,6 +394,11 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
   if (change == Change::unplug_now && !store_->is_empty(number))
     store_->take_out(now, number, "an operator unplugged the drive", store_fx_);
   return {};
+}
+
+bool Storage::lacks_drives() const {
+  const auto counts = [](const FurtherDisks::Entry& drive) { return drive.state < FurtherDisks::State::refused; };
+  return options_.disks_only && options_.vnodes > 0 && store_ && std::ranges::none_of(further_.entries(), counts);
 }
 
 std::string Storage::dismiss(const std::string& name) {
@@ -428,6 +435,7 @@ std::vector<DiskStatus> Storage::list() const {
     disk.number = number;
     disk.path = path;
     disk.state = State::starting;
+    if (spaces_.contains(number)) disk.serial = spaces_.at(number).serial;
     if (const auto space = spaces_.find(number); space != spaces_.end() && space->second.total > 0) {
       disk.free = space->second.free;
       disk.total = space->second.total;
@@ -454,6 +462,7 @@ std::vector<DiskStatus> Storage::list() const {
   for (const FurtherDisks::Entry& entry : further_.entries()) {
     DiskStatus& disk = add(entry.number, entry.path);
     if (!entry.why.empty()) disk.why = entry.why;
+    disk.is_foreign = entry.is_foreign;
     disk.needs_operator = further_.needs_operator(entry);
     if (disk.why == DiskStatus::has_failed && !disk.needs_operator) disk.why = "it has failed, and was dismissed";
     if (entry.state == FurtherDisks::State::refused) disk.state = State::refused;
@@ -481,7 +490,7 @@ void Storage::describe(NodeStatus& s) const {
     const std::uint64_t free = is_listed ? listed->free : space.free, total = is_listed ? listed->total : space.total;
     const bool drained = disk ? disk->use != DiskUse::filled
                               : options_.disks_only || (is_listed && listed->state == DiskStatus::State::emptying);
-    if (drained && has_used) {
+    if (drained && (has_used || (!disk && options_.disks_only))) {
       if (is_listed) to_move += std::min(listed->objects * limits::object_size, total - std::min(total, free));
     } else if (total > 0) {
       s.space_free += free;
@@ -491,7 +500,8 @@ void Storage::describe(NodeStatus& s) const {
     }
   }
   s.space_free -= std::min(s.space_free, to_move);
-  s.recovery_paused = store_ && store_->space_left() < keep_free_;
+  s.lacks_drives = lacks_drives();
+  s.recovery_paused = store_ && !s.lacks_drives && store_->space_left() < keep_free_;
   s.disk_silent_for = watch_.silent_for();
 }
 

@@ -37,6 +37,7 @@ class Storage {
   // What the driver says: see Node.
   void use_extents(std::uint8_t disk, ExtentDrive sizes) { spaces_[disk].extents = sizes; }
   void set_store_name(std::uint8_t disk, std::string_view name) { spaces_[disk].store_name = name; }
+  void set_serial(std::uint8_t disk, std::string serial) { spaces_[disk].serial = std::move(serial); }
   void set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total, std::uint64_t inodes);
   bool set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx);  // true: a further disk was given up
   void on_attached(std::uint8_t disk, std::string trouble, Effects& fx);
@@ -47,7 +48,10 @@ class Storage {
   // --- Once it is open
 
   // Empty, or why not.
-  std::string change(Time now, const std::string& path, client::DiskChange change, const client::DriveSetup& setup);
+  std::string change(Time now, const std::string& path, client::DiskChange change, const client::DriveSetup& setup,
+                     bool force = false);
+  // With NodeOptions::disks_only: no data drive takes objects, or is about to.
+  bool lacks_drives() const;
   // Ends the warning about a failed or refused drive. Empty, or why not.
   std::string dismiss(const std::string& name);
   // In each step of the node: records what the stores that are opening have found, and then lets them go on.
@@ -59,6 +63,7 @@ class Storage {
   std::uint64_t keep_free() const { return keep_free_; }
   // True once a second from the loss of a disk until the cluster has begun an epoch: it is to be told.
   bool tells_of_loss(Time now);
+  bool owes_loss() const { return tell_loss_after_ != 0; }
   // The drives without which objects may lack a copy.
   std::vector<cluster::MissingDrive> missing_drives() const;
   bool has_taken_back_all() const { return further_.has_taken_back_all(); }
@@ -81,7 +86,7 @@ class Storage {
     std::uint64_t free = UINT64_MAX, total = 0, inodes = UINT64_MAX;
     Fullness told = Fullness::roomy;  // in the log
     ExtentDrive extents;
-    std::string store_name;
+    std::string store_name, serial;
     bool has_extents() const { return extents.extent_bytes > 0; }
   };
 

@@ -13,7 +13,7 @@ constexpr std::size_t max_tracked_users = 4;  // of one VDI; others are ignored
 constexpr std::size_t entries_per_round = 1024, pins_per_round = 1024, adoptions_per_round = 256;
 constexpr std::size_t moves_tried_per_round = 64;
 constexpr std::uint64_t rounds_before_following = 3;  // after a start: the node's own clients may still reconnect
-constexpr Time first_pause_limit = seconds(1);
+constexpr Time first_pause_limit = seconds(1), vacating_interval = milliseconds(200);
 
 // The margin keeps one VDI that follows a client from causing a move in the other direction.
 bool is_piled_up(std::size_t load, std::size_t least) { return load >= least + std::max<std::size_t>(3, least / 4); }
@@ -42,6 +42,10 @@ OwnerPolicy::Effects OwnerPolicy::run_round(Time now, std::span<const Vid> attac
   forget_unused(now);
   const std::vector<Vid> own = survey(out);
   report_use(now, attached, out);
+  if (cluster::is_in_maintenance(state_, self_)) {
+    vacate(now, own, start);
+    return out;
+  }
   follow_pins(now, start, out);
   for (const bool snapshots : {false, true})  // VDIs first: only a few moves run at a time
     for (auto& [key, owned] : owned_)
@@ -208,13 +212,38 @@ void OwnerPolicy::follow_users(Time now, Owned& owned, const Start& start) {
     attempt(now, owned, user.node, "that node uses it, and this one does not", start);
 }
 
+// VDIs with clients go first, and to their pin or a client's node if that is possible.
+void OwnerPolicy::vacate(Time now, std::span<const Vid> own, const Start& start) {
+  Loads targets;
+  for (const auto& [id, member] : state_.members)
+    if (member.has_share() && cluster::accepts_vdis(state_, id)) targets[id] = loads_[id];
+  if (targets.empty() || (own.empty() && loads_[self_] == 0)) return;
+  next_round_ = std::min(next_round_, now + vacating_interval);
+  std::vector<Vid> order;
+  for (const auto& [key, owned] : owned_)
+    if (!owned.users.empty()) order.push_back(owned.vid);
+  order.insert(order.end(), own.begin(), own.end());
+  std::size_t tried = 0;
+  for (const Vid vid : order) {
+    const cluster::Vdi& vdi = *state_.find(vid);
+    Owned& owned = owned_of(vdi);
+    if (now < owned.next_attempt) continue;
+    if (++tried > moves_tried_per_round) return;
+    NodeId to = std::ranges::min_element(targets, {}, &Loads::value_type::second)->first;
+    for (const User& user : owned.users)
+      if (cluster::accepts_vdis(state_, user.node)) to = user.node;
+    if (const NodeId pinned = pinned_node(vdi); pinned != 0 && pinned != self_) to = pinned;
+    if (attempt(now, owned, to, "this node is in maintenance", start) && targets.contains(to)) ++targets[to];
+  }
+}
+
 void OwnerPolicy::rebalance(Time now, std::span<const Vid> candidates, const Start& start) {
   if (now - applied_.front().first < 2 * delay_) return;
   Loads& loads = loads_;
   std::erase_if(loads, [&](const auto& each) { return !state_.is_up(each.first); });
   Loads targets;
   for (const cluster::RingMember& member : state_.epochs.back().members)
-    if (member.up) targets[member.id] = loads[member.id];
+    if (member.up && !cluster::is_in_maintenance(state_, member.id)) targets[member.id] = loads[member.id];
   if (targets.empty()) return;
   const auto least = [&] { return std::ranges::min_element(targets, {}, &Loads::value_type::second); };
   const auto has_too_many = [&](NodeId node, std::size_t fewest) {

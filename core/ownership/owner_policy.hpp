@@ -1,6 +1,7 @@
 // Decides where the VDIs that this node owns should be. See docs/design/ownership.md.
 //
 // A node reports a VDI to its owner at a client's first request, and then in each round. An owner moves a VDI
+// 0. to the node with the fewest, if the owner is in maintenance; or else
 // 1. to the node that an operator has pinned it to; or else
 // 2. to a node that uses it, if the owner has no user itself. One that has left counts for up to `delay`; or else
 // 3. if nobody has used it for twice `delay` and the owner has too many VDIs, to the storing node with the fewest.
@@ -83,6 +84,7 @@ class OwnerPolicy {
   void follow_pins(Time now, const Start& start, Effects& out);
   Owned& note_use(Time now, NodeId node, const cluster::Vdi& vdi);
   void follow_users(Time now, Owned& owned, const Start& start);
+  void vacate(Time now, std::span<const Vid> own, const Start& start);
   void rebalance(Time now, std::span<const Vid> candidates, const Start& start);
 
   NodeId self_;

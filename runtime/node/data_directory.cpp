@@ -131,9 +131,9 @@ bool opened_by_this_process(const std::string& path) {
 std::optional<std::string> first_foreign(const std::string& directory, const std::string& journal_directory) {
   std::optional<std::string> first;
   each_name(directory, [&](const std::string& name) {
-    for (const char* own :
-         {"node", "lock", "key", "key.new", "raft", "journal", "obj", "meta", "versions", "tree", "extents",
-          "extents.new", "history.db", "history.db-wal", "history.db-shm", "history.db-journal", "lost+found"})
+    for (const char* own : {"node", "lock", "key", "key.new", "raft", "journal", "obj", "meta", "versions", "tree",
+                            "extents", "extents.new", "drives", "drives.new", "history.db", "history.db-wal",
+                            "history.db-shm", "history.db-journal", "lost+found"})
       if (name == own) return false;
     if ((journal_directory + "/").starts_with(directory + "/" + name + "/")) return false;
     if (!name.starts_with('.') && (!first || name < *first) && !opened_by_this_process(directory + "/" + name))

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "runtime/node/block_devices.hpp"
 #include "runtime/node/drive_check.hpp"
 #include "runtime/node/extent_device.hpp"
 #include "runtime/node/extent_directory.hpp"
@@ -83,6 +84,7 @@ std::expected<DriveOptions, std::string> plug_options(const std::string& path, c
       return std::unexpected("the size of an extent store must be between 128 MiB and 1 PiB");
     options.image_bytes = setup.size;
   }
+  options.takes_whole = setup.size == 0;
   options.wipe = setup.wipe;
   options.occasion = setup.salvage ? DriveOptions::Occasion::salvage : DriveOptions::Occasion::plug;
   if (setup.salvage && !device && !has_identity(path)) return std::unexpected(path + " holds no store");
@@ -116,6 +118,7 @@ std::expected<Drive, std::string> open_data_drive(const std::string& path, const
   auto drive = open_device_or_directory(path, options, log);
   if (!drive) return drive;
   drive->real_path = real_path_of(path);
+  drive->serial = serial_of(path);
   drive->attachment = attachment_of(path);
   drive->state = DriveCheck(drive->path(), *drive).run(log);
   return drive;

@@ -22,7 +22,9 @@ struct DriveOptions {
   std::uint64_t journal_bytes = 256u << 20;  // of a new extent store
   std::string disk_key = {};                 // the key file; empty: no encryption
   enum class Occasion : std::uint8_t { first_start, restart, plug, salvage } occasion = Occasion::restart;
-  bool wipe = false;                                            // whatever the drive holds
+  bool wipe = false;                    // whatever the drive holds
+  bool takes_whole = false;             // a new extent store in a directory fills a file system that holds nothing else
+  std::uint32_t keep_free_percent = 0;  // of a file system, for others
   std::vector<std::string> wipe_ids = {};                       // only the contents that a refusal has named so
   std::chrono::milliseconds timeout = std::chrono::seconds(5);  // for another process to release the drive
 };
@@ -45,6 +47,7 @@ struct Drive {
   std::string real_path = {};
   Attachment attachment = 0;
   DriveState state = {};
+  std::string serial = {};
 
   const std::string& path() const { return directory ? directory->path() : image->path(); }
 };

@@ -1,6 +1,7 @@
 #include "runtime/node/drive_check.hpp"
 
 #include <cerrno>
+#include <utility>
 
 #include "runtime/node/extent_directory.hpp"
 #include "runtime/os/clock.hpp"
@@ -33,6 +34,15 @@ void DriveCheck::follow_device_size(const Log& log) {
     return log.warning(ok.error());
   }
   device_bytes_ = size;
+}
+
+void DriveCheck::add_signature(const Log& log) {
+  const auto& image = drive_.image;
+  if (!image || !image->is_device() || image->label().has_signature || std::exchange(has_tried_signature_, true))
+    return;
+  ExtentLabel label = image->label();
+  label.has_signature = true;
+  if (const auto ok = image->write_label(label); !ok) log.warning(ok.error());
 }
 
 void DriveCheck::remove_unused_image() const {

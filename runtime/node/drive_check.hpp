@@ -13,6 +13,8 @@ class DriveCheck {
   DriveState run(const Log& log);
   // If the node has refused a new drive, perhaps an empty mount point, this gives its space back.
   void remove_unused_image() const;
+  // See ExtentLabel::has_signature. It tries once.
+  void add_signature(const Log& log);
 
  private:
   void follow_device_size(const Log& log);
@@ -21,6 +23,7 @@ class DriveCheck {
   Drive drive_;
   std::uint64_t device_bytes_ = 0;  // that the label was last adjusted to
   Time grow_after_ = 0;
+  bool has_tried_signature_ = false;
 };
 
 }  // namespace sd::runtime

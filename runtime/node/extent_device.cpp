@@ -43,7 +43,9 @@ std::string signature_of(const ExtentImage& image) {
   std::string found = probe_signature(fd);
   ::fcntl(fd, F_SETFL, flags);
   ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-  return found;
+  const auto label = image.find_label();
+  const bool is_own = found.ends_with("(PMBR)") && (label || label.error() != NoLabel::absent);
+  return is_own ? "" : found;
 }
 
 // They include every signature, and the labels and the identity of a store.
@@ -124,6 +126,18 @@ std::expected<Drive, std::string> open_extent_device(const std::string& path, co
   return Drive{nullptr, std::move(*key), std::move(*opened)};
 }
 
+std::expected<DeviceContents, std::string> contents_of_device(const std::string& path) {
+  const auto opened = ExtentImage::open(path, ExtentImage::Access::read);
+  if (!opened) return std::unexpected(opened.error());
+  ExtentImage& image = **opened;
+  if (image.size() < min_image_bytes)
+    return std::unexpected(fmt::format("{} has {} MiB, and an extent store needs 128 MiB", path, image.size() >> 20));
+  const auto has_store = examine_device(image, Occasion::restart);
+  return DeviceContents{image.size(), !has_store   ? has_store.error()
+                                      : *has_store ? path + " holds the store of a node"
+                                                   : ""};
+}
+
 std::expected<std::shared_ptr<const secure::DataKey>, std::string> open_device_key(const ExtentImage& image,
                                                                                    const std::string& disk_key) {
   const std::string& wrapped = image.label().wrapped_key;
@@ -144,7 +158,9 @@ std::expected<void, std::string> change_device_key(const std::string& path, cons
   if (!key || !*key) return std::unexpected(key ? path + " is not encrypted" : key.error());
   auto wrapped = secure::wrap_data_key(**key, new_key);
   if (!wrapped) return std::unexpected(wrapped.error());
-  if (auto ok = image.write_label({image.label().id, image.label().sizes, std::move(*wrapped)}); !ok)
+  if (auto ok =
+          image.write_label({image.label().id, image.label().sizes, std::move(*wrapped), image.label().has_signature});
+      !ok)
     return std::unexpected(ok.error() + "; keep both keys until a later change succeeds");
   return {};
 }

@@ -9,6 +9,13 @@ namespace sd::runtime {
 std::expected<Drive, std::string> open_extent_device(const std::string& path, const DriveOptions& options,
                                                      const Log& log);
 
+struct DeviceContents {
+  std::uint64_t size = 0;
+  std::string data;  // a sentence that names what a new store would destroy; empty: nothing
+};
+// Changes nothing. It fails if the device is in use, or too small.
+std::expected<DeviceContents, std::string> contents_of_device(const std::string& path);
+
 // As open_data_key, for a loaded image.
 std::expected<std::shared_ptr<const secure::DataKey>, std::string> open_device_key(const ExtentImage& image,
                                                                                    const std::string& disk_key);

@@ -32,9 +32,16 @@ std::expected<void, std::string> sync_entries(const std::string& directory) {
   return {};
 }
 
-std::expected<void, std::string> check_free_space(const std::string& directory, std::uint64_t bytes,
-                                                  std::uint64_t allocated) {
+// A file system that the store takes whole has no other users.
+std::optional<UsableSpace> space_for_store(const std::string& directory, const DriveOptions& options) {
   const auto space = usable_space(directory);
+  if (!space || (options.takes_whole && is_dedicated(directory))) return space;
+  return without_share(*space, options.keep_free_percent);
+}
+
+std::expected<void, std::string> check_free_space(const std::string& directory, std::uint64_t bytes,
+                                                  std::uint64_t allocated, const DriveOptions& options) {
+  const auto space = space_for_store(directory, options);
   if (space && space->total > 0 && !space->limited_by_inodes && space->free < bytes - allocated + kept_beside_image)
     return std::unexpected(fmt::format("{} has {} MiB free, too little for an extent store of {} MiB (--store-size)",
                                        directory, space->free >> 20, bytes >> 20));
@@ -69,7 +76,7 @@ std::expected<void, std::string> create_image(const std::string& directory, cons
   const std::string path = image_path(directory), draft = path + ".new";
   ::unlink(draft.c_str());
   const std::uint64_t bytes = new_image_size(directory, options);
-  if (auto ok = check_free_space(directory, bytes, 0); !ok) return ok;
+  if (auto ok = check_free_space(directory, bytes, 0, options); !ok) return ok;
   auto built = build_image(draft, bytes, options.journal_bytes, log);
   if (built && ::rename(draft.c_str(), path.c_str()) != 0) built = failed_to("create", path);
   if (built)
@@ -82,12 +89,13 @@ std::expected<void, std::string> create_image(const std::string& directory, cons
 // To `wanted` bytes, or to the size that the file has if that is more. Without the space for it, the file is cut back
 // to what its label names, and the store goes on.
 std::expected<void, std::string> resize_image(const ExtentImage& image, const std::string& directory,
-                                              std::uint64_t wanted, const Log& log) {
-  const std::uint64_t used = image.label().image_bytes(), bytes = std::max(wanted, image.size());
+                                              const DriveOptions& options, const Log& log) {
+  const std::uint64_t wanted = options.image_bytes, used = image.label().image_bytes(),
+                      bytes = std::max(wanted, image.size());
   if (wanted != 0 && wanted < used)
     log.info(fmt::format("{} keeps its size of {} MiB: an extent store cannot shrink", image.path(), used >> 20));
   if (bytes < used + region_unit) return {};
-  auto ok = check_free_space(directory, bytes, image.size());
+  auto ok = check_free_space(directory, bytes, image.size(), options);
   if (ok) ok = allocate(image.fd(), image.path(), used, bytes, log);
   if (ok) return {};
   log.warning(fmt::format("{} cannot grow: {}", image.path(), ok.error()));
@@ -112,9 +120,13 @@ std::expected<void, std::string> mark_directory(const std::string& directory) {
 }  // namespace
 
 std::uint64_t new_image_size(const std::string& directory, const DriveOptions& options) {
+  auto space = space_for_store(directory, options);
+  if (space && options.takes_whole && is_dedicated(directory)) {
+    const std::uint64_t kept = space->free / 100 + 2 * kept_beside_image;  // for the file system's own metadata
+    return std::clamp((space->free - std::min(space->free, kept)) >> 20 << 20, min_image_bytes, max_image_bytes);
+  }
   if (options.image_bytes != 0) return options.image_bytes;
-  auto space = usable_space(directory);
-  if (!space) space = usable_space(std::filesystem::path(directory).parent_path().string());
+  if (!space) space = space_for_store(std::filesystem::path(directory).parent_path().string(), options);
   return std::clamp(space ? space->free / 4 >> 20 << 20 : 0, min_image_bytes, max_default_image_bytes);
 }
 
@@ -129,7 +141,7 @@ std::expected<std::shared_ptr<ExtentImage>, std::string> open_extent_directory(c
   if (!image) return image;
   if (auto ok = (*image)->load(); !ok) return std::unexpected(ok.error());
   if (auto ok = mark_directory(directory); !ok) return std::unexpected(ok.error());
-  if (auto ok = resize_image(**image, directory, options.image_bytes, log); !ok) return std::unexpected(ok.error());
+  if (auto ok = resize_image(**image, directory, options, log); !ok) return std::unexpected(ok.error());
   if (!(*image)->is_direct()) log.info(fmt::format("{} uses the page cache: its file system has no O_DIRECT", path));
   return image;
 }

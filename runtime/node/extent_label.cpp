@@ -15,6 +15,10 @@ constexpr std::string_view label_magic = "SDEXTENT";
 constexpr std::uint32_t label_version = 1;
 constexpr std::size_t label_checked_from = label_magic.size() + 4;
 constexpr std::size_t max_wrapped_key = 400;  // so that a label changes within one sector
+// One partition of type 0xEE from sector 1 to the end, three unused ones, and the boot signature.
+constexpr std::size_t mbr_table_offset = 446, mbr_magic_offset = 510;
+constexpr std::string_view mbr_entry("\x00\x00\x02\x00\xee\xff\xff\xff\x01\x00\x00\x00\xff\xff\xff\xff", 16),
+    mbr_magic = "\x55\xaa";
 constexpr Region identity_region{image_head_bytes + (64u << 10), 8u << 10};
 constexpr Region trial_region{image_head_bytes + (128u << 10), 64u << 10};
 constexpr std::uint64_t journal_offset = image_head_bytes + region_unit;
@@ -55,7 +59,12 @@ std::string encode_label(const ExtentLabel& label) {
   w.u64(label.sizes.journal_bytes);
   w.u64(label.sizes.extent_bytes);
   w.string(label.wrapped_key);
+  SD_ASSERT(label_checked_from + body.size() <= mbr_table_offset, "a label leaves space for a partition table");
   body.resize(extent_label_bytes - label_checked_from);
+  if (label.has_signature) {
+    body.replace(mbr_table_offset - label_checked_from, mbr_entry.size(), mbr_entry);
+    body.replace(mbr_magic_offset - label_checked_from, mbr_magic.size(), mbr_magic);
+  }
   Writer(head).u32(crc32c(body.data(), body.size()));
   return head + body;
 }
@@ -72,6 +81,7 @@ std::expected<ExtentLabel, NoLabel> decode_label(std::string_view bytes) {
   label.sizes.journal_bytes = r.u64();
   label.sizes.extent_bytes = r.u64();
   label.wrapped_key = r.string(max_wrapped_key);
+  label.has_signature = bytes.substr(mbr_magic_offset).starts_with(mbr_magic);
   if (r.failed() || !is_region_size(label.sizes.journal_bytes, min_journal_bytes) ||
       !is_region_size(label.sizes.extent_bytes, min_extent_bytes))
     return std::unexpected(NoLabel::damaged);

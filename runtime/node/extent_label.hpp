@@ -25,6 +25,9 @@ struct ExtentLabel {
   std::uint64_t id = 0;  // random
   ExtentDrive sizes;
   std::string wrapped_key;  // as the file `key` of a directory has it; empty: none
+  // It is also a protective MBR, which blkid and wipefs recognize. Older releases refuse such a device, so this is set
+  // only from operations_level on.
+  bool has_signature = false;
 
   // Nothing if an image has no such file.
   std::optional<Region> region(FileKind kind) const;

@@ -7,11 +7,13 @@
 #include <linux/magic.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <string_view>
 
@@ -169,6 +171,32 @@ std::optional<UsableSpace> usable_space(const std::string& directory) {
   UsableSpace space = usable_space(file_system);
   space.free -= std::min(space.free, uncommitted);
   return space;
+}
+
+UsableSpace without_share(UsableSpace space, std::uint32_t percent) {
+  const std::uint64_t share = space.total / 100 * percent;
+  space.free -= std::min(space.free, share);
+  space.total -= share;
+  return space;
+}
+
+// A bind mount looks like the top of a file system, so the used space counts too.
+bool is_dedicated(const std::string& directory) {
+  namespace fs = std::filesystem;
+  const auto device_of = [](const fs::path& path) {
+    struct stat status{};
+    return ::stat(path.c_str(), &status) == 0 ? status.st_dev : 0;
+  };
+  std::error_code error;
+  fs::path path = fs::canonical(directory, error);
+  const dev_t device = device_of(path);
+  const fs::space_info space = fs::space(path, error);
+  if (error || major(device) == 0 || device == device_of("/") || space.capacity - space.free > space.capacity / 10)
+    return false;
+  for (; device_of(path.parent_path()) == device; path = path.parent_path())
+    for (fs::directory_iterator at(path.parent_path(), error), end; !error && at != end; at.increment(error))
+      if (at->path() != path && at->path().filename() != "lost+found") return false;
+  return !error;
 }
 
 }  // namespace sd::runtime

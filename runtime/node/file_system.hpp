@@ -29,5 +29,9 @@ struct UsableSpace {
 UsableSpace usable_space(const struct statfs& file_system);
 // Nothing after an error, which is in errno.
 std::optional<UsableSpace> usable_space(const std::string& directory);
+// Without the share that is left to other users of the file system.
+UsableSpace without_share(UsableSpace space, std::uint32_t percent);
+// The file system is on a device of its own, is almost empty, and holds nothing outside the directory.
+bool is_dedicated(const std::string& directory);
 
 }  // namespace sd::runtime

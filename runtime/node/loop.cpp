@@ -94,7 +94,11 @@ struct Loop::Impl final : ShardDriver::Thread {
   NodeOptions node_options() {
     if (!options.vhost.directory.empty()) options.node.vhost_sockets = &guests;
     options.node.boot = mark.number();
-    return options.node;
+    NodeOptions own = options.node;
+    own.security.key_file_for = [this](access::Role role, const std::string& name) {
+      return options.keys ? options.keys->key_file_for(role, name) : "";
+    };
+    return own;
   }
 
   std::expected<void, std::string> open();

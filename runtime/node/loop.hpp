@@ -15,6 +15,7 @@
 #include "runtime/net/packet_port.hpp"
 #include "runtime/node/disk_driver.hpp"
 #include "runtime/node/drive.hpp"
+#include "runtime/node/drive_records.hpp"
 #include "runtime/node/inspector.hpp"
 #include "runtime/os/log.hpp"
 #include "runtime/secure/keys.hpp"
@@ -33,6 +34,7 @@ struct LoopOptions {
   DriveOptions drives;
   // Of the node's further disks, by FileId::disk; those that could not be opened are in node.disks only.
   std::vector<std::pair<std::uint8_t, Drive>> further_disks;
+  std::vector<DriveRecord> drive_records;     // with the paths at which they were found
   std::vector<std::string> unresolved_seeds;  // sentences; they are logged
   Endpoint client;                            // where to listen; the peer port is one above
   bool listen_peers = true;

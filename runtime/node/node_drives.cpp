@@ -38,7 +38,11 @@ std::expected<void, std::string> NodeDrives::open() {
   if (auto ok = add(0, {options.disk, nullptr}, real_path_of(directory), first); !ok) return ok;
   on_state(0, first->run(at_.log));
   if (auto ok = open_cache(); !ok) return ok;
-  for (auto& [number, found] : std::exchange(options.further_disks, {})) add_data_drive(number, std::move(found), true);
+  for (auto& [number, found] : std::exchange(options.further_disks, {})) {
+    if (std::ranges::count(options.drive_records, found.path(), &DriveRecord::path) > 0)
+      if (auto ok = record(found); !ok) return ok;
+    add_data_drive(number, std::move(found), true);
+  }
   // These drives have shared out the open files, so one that is plugged later gets only a few.
   options.disk.max_open_files = std::min(options.disk.max_open_files, DiskDriverOptions().max_open_files);
   return {};
@@ -77,7 +81,39 @@ void NodeDrives::add_data_drive(std::uint8_t number, Drive found, bool follows_c
   access.options.key = found.key;
   if (!follows_cluster) access.options.tree_wanted.reset();
   (void)add(number, std::move(access), found.real_path, std::make_shared<DriveCheck>(found.path(), found));
+  at_.node.set_serial(number, found.serial);
   on_state(number, found.state);
+}
+
+// --- Records
+
+std::expected<void, std::string> NodeDrives::record(const Drive& drive) {
+  const DriveRecord own{drive.path(), drive.directory ? 0 : drive.image->label().id};
+  std::vector<DriveRecord> records = at_.options.drive_records;
+  if (std::ranges::count(records, own) > 0) return {};
+  std::erase_if(records, [&](const DriveRecord& each) {
+    return each.path == own.path || (own.label != 0 && each.label == own.label);
+  });
+  records.push_back(own);
+  if (auto ok = write_drive_records(at_.options.disk.directory, records); !ok) return ok;
+  at_.options.drive_records = std::move(records);
+  return {};
+}
+
+// Those that were unplugged, dismissed or refused. While objects lack a copy, one of them may yet be taken back.
+void NodeDrives::forget_departed() {
+  if (at_.options.drive_records.empty()) return;
+  const NodeStatus status = at_.node.status(steady_now());
+  if (!status.member) return;
+  const auto has_departed = [&](const DriveRecord& record) {
+    return std::ranges::none_of(status.disks, [&](const DiskStatus& drive) {
+      return drive.path == record.path &&
+             (drive.state < DiskStatus::State::refused || drive.needs_operator || status.misses_disk);
+    });
+  };
+  std::vector<DriveRecord> records = at_.options.drive_records;
+  if (std::erase_if(records, has_departed) > 0 && write_drive_records(at_.options.disk.directory, records))
+    at_.options.drive_records = std::move(records);
 }
 
 std::optional<NodeDrives::Access> NodeDrives::take_access(std::uint8_t number) {
@@ -100,6 +136,7 @@ void NodeDrives::plug(const Effects::Attach& wanted) {
   const auto result = plugging_[wanted.number] = std::make_shared<Plugging>();
   at_.disks.thread(wanted.number).run([this, wanted, others, result, options = at_.options.drives] {
     const auto prepared = prepare_plug(wanted, options, others);
+    result->is_salvage = wanted.setup.salvage;
     result->follows_cluster = prepared && !prepared->layout;
     result->drive = prepared ? open_data_drive(wanted.path, *prepared, at_.log) : std::unexpected(prepared.error());
     post([this, number = wanted.number] { on_plugged(number); });
@@ -114,6 +151,11 @@ void NodeDrives::on_plugged(std::uint8_t number) {
   for (const auto& [other, entry] : entries_)  // one of them may have been plugged meanwhile
     if (std::string overlap = overlap_of(drive->real_path, {entry.real_path}); !overlap.empty())
       return refuse_plug(number, std::move(overlap));
+  // Before the node can store anything there.
+  if (at->second->is_salvage)
+    salvaged_.insert(number);
+  else if (auto ok = record(*drive); !ok)
+    return refuse_plug(number, std::move(ok.error()));
   at_.mark.add_drive(number, drive->attachment);
   add_data_drive(number, std::move(*drive), at->second->follows_cluster);
   plugging_.erase(at);
@@ -162,12 +204,15 @@ void NodeDrives::watch(const std::map<std::uint8_t, Time>& of_workers) {
     }
   }
   at_.disks.forget_closed();
+  forget_departed();
 }
 
 void NodeDrives::check(std::uint8_t number, Entry& entry) {
   if (number == 0) return on_state(0, entry.check->run(at_.log));
   entry.checking = true;
-  at_.disks.thread(number).run([this, number, check = entry.check] {
+  const bool signs = at_.node.state().level >= operations_level && !salvaged_.contains(number);
+  at_.disks.thread(number).run([this, number, signs, check = entry.check] {
+    if (signs) check->add_signature(at_.log);
     post([this, number, state = check->run(at_.log)] { on_state(number, state); });
   });
 }
@@ -186,7 +231,8 @@ void NodeDrives::on_state(std::uint8_t number, const DriveState& state) {
     return;
   }
   if (!state.space) return;
-  const UsableSpace& space = *state.space;
+  const UsableSpace space =
+      without_share(*state.space, state.layout == StoreLayout::extent ? 0 : at_.options.drives.keep_free_percent);
   at_.node.set_store_name(number, layout_name(state.layout));
   at_.node.set_space(space.free, space.total, number, space.free_inodes);
   const bool short_of_inodes =

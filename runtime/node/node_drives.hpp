@@ -2,6 +2,7 @@
 // space and delays. Whatever may wait for a data drive runs on that drive's thread.
 #pragma once
 #include <map>
+#include <set>
 
 #include "runtime/node/boot_mark.hpp"
 #include "runtime/node/drive_check.hpp"
@@ -54,12 +55,15 @@ class NodeDrives {
   struct Plugging {
     std::expected<Drive, std::string> drive;
     bool follows_cluster = false;
+    bool is_salvage = false;
   };
 
   std::expected<void, std::string> open_cache();
   std::expected<void, std::string> add(std::uint8_t number, Access access, std::string real_path,
                                        std::shared_ptr<DriveCheck> check);
   void add_data_drive(std::uint8_t number, Drive found, bool follows_cluster);
+  std::expected<void, std::string> record(const Drive& drive);
+  void forget_departed();
   void on_plugged(std::uint8_t number);
   void refuse_plug(std::uint8_t number, std::string why);
   void check(std::uint8_t number, Entry& entry);
@@ -70,6 +74,7 @@ class NodeDrives {
   std::map<std::uint8_t, Entry> entries_;
   std::map<std::uint8_t, std::shared_ptr<Plugging>> plugging_;
   std::map<std::uint8_t, Time> delays_;  // as of the last `watch`
+  std::set<std::uint8_t> salvaged_;      // they are only read
 };
 
 }  // namespace sd::runtime

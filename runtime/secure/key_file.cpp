@@ -155,11 +155,16 @@ std::expected<void, std::string> write_file(const std::string& path, std::string
   return std::unexpected(fmt::format("cannot write {}: {}", path, why));
 }
 
-std::expected<void, std::string> write_key_file(const std::string& path, std::span<const SharedKey> keys,
-                                                bool replace) {
+std::string key_file_text(std::span<const SharedKey> keys) {
   std::string text;
   for (const SharedKey& key : keys)
     text += access::to_string(key.name) + ":" + hex({key.secret.data(), Secret::size}) + "\n";
+  return text;
+}
+
+std::expected<void, std::string> write_key_file(const std::string& path, std::span<const SharedKey> keys,
+                                                bool replace) {
+  std::string text = key_file_text(keys);
   auto written = write_file(path, text, 0600, replace);
   OPENSSL_cleanse(text.data(), text.size());
   return written;

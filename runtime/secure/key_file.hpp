@@ -38,6 +38,7 @@ struct SharedKey {
 
 // Every error is a sentence for the user.
 std::expected<std::vector<SharedKey>, std::string> read_key_file(const std::string& path);
+std::string key_file_text(std::span<const SharedKey> keys);
 // Only the owner may read it. `replace`: there may be a file already, which stays whole if this fails.
 std::expected<void, std::string> write_key_file(const std::string& path, std::span<const SharedKey> keys, bool replace);
 

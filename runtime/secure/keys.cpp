@@ -285,6 +285,13 @@ const access::Principal& Keys::self() const { return impl_->self; }
 SSL_CTX* Keys::server_context() const { return impl_->server.get(); }
 SSL_CTX* Keys::client_context() const { return impl_->client.get(); }
 
+std::string Keys::key_file_for(access::Role role, const std::string& name) const {
+  const std::vector<SharedKey>& keys = impl_->shared;
+  if (keys.empty() || keys.front().name.role != access::Role::cluster) return {};
+  return role == access::Role::cluster ? key_file_text(keys)
+                                       : key_file_text(std::array{derived_key(keys.front(), role, name)});
+}
+
 std::optional<access::Principal> Keys::other_end(SSL* ssl) {
   std::string_view name;
   const SSL_CIPHER* cipher = SSL_get_current_cipher(ssl);

@@ -44,6 +44,9 @@ class Keys {
   // Whom this process proves to be.
   const access::Principal& self() const;
 
+  // The text of a key file for that role: the cluster keys, or a key derived from the one in use. Empty without one.
+  std::string key_file_for(access::Role role, const std::string& name) const;
+
   // For connections that others make: whoever makes them must prove who they are. It must not outlive these keys.
   SSL_CTX* server_context() const;
   // For connections that this process makes to nodes; TLS 1.3.

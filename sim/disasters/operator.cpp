@@ -107,12 +107,27 @@ bool Operator::apply(const client::Remedy& remedy) {
         return stage_.trace("operator", "takes back the drives of " + machine->name()), hardware_.take_back(node), true;
     return false;
   }
+  if (remedy.action == action::add_drive) return stage_.one_in(4) && add_drive(*machine);
   const Drive drive{node, remedy.subject.starts_with('/') ? static_cast<std::uint8_t>(remedy.subject.back() - '0') : 0};
   if (remedy.action == action::salvage_drive) return hardware_.can_use(drive) && salvage(*machine, drive);
   const bool may_help =
       hardware_.is_to_salvage(drive) && (!hardware_.can_use(drive) || !state.losses.empty() || state.epochs.size() > 1);
   return remedy.action == action::dismiss_drive && !may_help &&
          order(remedy.command(), client::DismissDrive{remedy.subject}, machine);
+}
+
+// The simulator numbers drives in the order of their arrival, and a salvage
+// takes a number until the next start.
+bool Operator::add_drive(NodeMachine& machine) {
+  if (std::ranges::any_of(status_of(machine).disks,
+                          [&](const auto& each) { return each.number >= machine.drives(); })) {
+    machine.die(false);
+    machine.start();
+    stage_.until([&] { return !machine.running() || status_of(machine).open; }, seconds(10));
+  }
+  machine.disk.wipe(machine.drives());
+  const client::NodeDiskChange plug{NodeMachine::drive_path(machine.drives()), client::DiskChange::plug};
+  return order("adds a drive to " + machine.name(), plug, &machine);
 }
 
 bool Operator::declare_lost(NodeId id) {

@@ -26,6 +26,7 @@ class Operator {
   [[nodiscard]] NodeMachine* machine_of(NodeId id);
   bool look_after_machines();
   bool apply(const client::Remedy& remedy);
+  bool add_drive(NodeMachine& machine);
   bool declare_lost(NodeId id);
   bool replace_log();
   bool salvage(NodeMachine& host, Drive drive);

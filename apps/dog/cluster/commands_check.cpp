@@ -1,5 +1,6 @@
 // dog cluster check, dog vdi check: what is wrong, and putting it right.
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <memory>
@@ -12,9 +13,11 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/output/progress.hpp"
 #include "apps/dog/output/table.hpp"
+#include "apps/dog/output/terminal.hpp"
 #include "apps/dog/services/commands_catalog.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
+#include "core/health/muting.hpp"
 #include "core/health/wait_findings.hpp"
 #include "core/space/space_account.hpp"
 
@@ -207,6 +210,8 @@ json as_json(const client::CheckReport& report) {
                         {"node", finding.node.empty() ? json() : json(finding.node)},
                         {"pool", finding.subject.pool().empty() ? json() : json(finding.subject.pool())},
                         {"text", finding.text},
+                        {"muted", finding.is_muted},
+                        {"in_maintenance", finding.in_maintenance},
                         {"remedies", as_json(finding.remedies)}});
   return findings;
 }
@@ -215,7 +220,11 @@ void print(const client::CheckReport& report) {
   static constexpr Tone tones[] = {Tone::faint, Tone::warning, Tone::bad};
   for (const auto& finding : report.findings) {
     const auto severity = static_cast<std::size_t>(finding.severity);
-    fmt::print("{}: {}\n", toned(tones[severity], severity_names[severity]), client::printable(finding.text));
+    const std::string grade = toned(tones[severity], severity_names[severity]), text = client::printable(finding.text);
+    if (const std::size_t columns = columns_of(STDOUT_FILENO, 0); columns > 0)
+      fmt::print("{}: {}\n{}", grade, client::printable(finding.code), wrapped("  ", text, columns));
+    else
+      fmt::print("{}: {}\n", grade, text);
   }
 }
 
@@ -255,6 +264,7 @@ std::vector<Checked> check_pool(Client& client, const std::string& pool) {
 client::CheckReport findings_for(const Options& options, Client& client, const std::string& name) {
   auto report = ask_for_findings(options, client);
   add_balance_findings(options, client, report);
+  client::apply_mutes(report);
   if (name.empty()) return report;
   const auto cluster = cluster_report(client);
   if (cluster.leader == 0) return report;

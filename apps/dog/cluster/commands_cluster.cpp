@@ -124,7 +124,7 @@ void info(const Options& options, Client& client) {
 // --- Waiting
 
 struct WaitArguments {
-  std::string what = "healthy";
+  std::string what;
   unsigned nodes = 0;
   unsigned limit_s = 300;
 };
@@ -172,15 +172,14 @@ std::string ill(const Options& options, Client& client) {
 }
 
 void wait(const Options& options, Client& client, const WaitArguments& arguments) {
-  if (arguments.nodes > 0)
-    wait_until(client, arguments.limit_s, [&](Client& c) { return missing_nodes(c, arguments.nodes); });
-  else if (arguments.what == "formatted")
-    wait_until(client, arguments.limit_s, [](Client& c) {
-      const auto report = cluster_report(c);
-      return report.formatted && report.serving ? "" : cluster_state_text(report);
-    });
-  else
-    wait_until(client, arguments.limit_s, [&](Client& c) { return ill(options, c); });
+  wait_until(client, arguments.limit_s, [&](Client& c) -> std::string {
+    if (std::string missing = arguments.nodes > 0 ? missing_nodes(c, arguments.nodes) : ""; !missing.empty())
+      return missing;
+    if (arguments.what.empty() && arguments.nodes > 0) return "";
+    if (arguments.what != "formatted") return ill(options, c);
+    const auto report = cluster_report(c);
+    return report.formatted && report.serving ? "" : cluster_state_text(report);
+  });
   if (options.json) fmt::print("{}\n", json({{"reached", true}}).dump(2));
 }
 
@@ -194,6 +193,7 @@ struct FormatArguments {
   bool force = false;
   bool yes = false;
   bool secure = false;
+  bool existing = false;
 };
 
 constexpr unsigned usual_copies = 3;
@@ -285,21 +285,24 @@ void format(const Options& options, Client& client, const FormatArguments& argum
 void alter_copy(const Options& options, Client& client, const FormatArguments& arguments) {
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   const bool floor_only = wish.copies == 0 && wish.policy == 0;
+  if (floor_only && !arguments.min_copies && arguments.existing) return raise_redundancy(options, client, "default");
   if (floor_only && !arguments.min_copies)
     throw CommandError(exit_code::usage,
                        "specify the default redundancy: --copies N or --copy-policy D:P, or --min-copies N");
   expect_min_copies(client, arguments.min_copies, wish);
   if (!floor_only) client.call(client::ClusterAlterCopy{wish.copies, wish.policy});
   if (arguments.min_copies) set_min_copies(client, {}, *arguments.min_copies);
+  if (arguments.existing) raise_redundancy(options, client, "default");
   if (floor_only) return print_min_copies(options, client, {});
   if (options.json)
     fmt::print("{}\n", json({{"copies", redundancy_of(wish.copies, wish.policy).size()},
                              {"policy", wish.policy == 0 ? json() : json(arguments.policy)}})
                            .dump(2));
   else
-    fmt::print("New VDIs get {} in the default pool. Your existing VDIs are unchanged; see `dog vdi alter-copy`.\n",
-               to_string(redundancy_of(wish.copies, wish.policy)));
-  raise_service_redundancy(options, client, "default");
+    fmt::print(
+        "New VDIs get {} in the default pool.{}\n", to_string(redundancy_of(wish.copies, wish.policy)),
+        arguments.existing ? "" : " Your existing VDIs are unchanged; see `dog vdi alter-copy`, or add --existing.");
+  if (!arguments.existing) raise_service_redundancy(options, client, "default");
 }
 
 void shutdown(const Options& options, Client& client, bool yes) {
@@ -341,11 +344,10 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
   sub->footer(examples({{"dog cluster wait healthy", "all nodes are up, and every object has all its copies"},
                         {"dog cluster wait formatted --for 60", "exit code 6 if it is not formatted within a minute"},
                         {"dog cluster wait --nodes 3", "three nodes are up"}}));
-  sub->add_option("what", waiting->what, "State to wait for: healthy or formatted")
-      ->capture_default_str()
+  sub->add_option("what", waiting->what, "State to wait for: healthy or formatted; default without --nodes: healthy")
       ->check(CLI::IsMember({"healthy", "formatted"}))
       ->type_name("WHAT");
-  sub->add_option("--nodes", waiting->nodes, "Wait until this many nodes are up")->type_name("N");
+  sub->add_option("--nodes", waiting->nodes, "Wait until this many nodes are up, besides WHAT")->type_name("N");
   sub->add_option("--for", waiting->limit_s, "Maximum time to wait")->capture_default_str()->type_name("SECONDS");
   sub->callback([&options, &client, waiting] { wait(options, client, *waiting); });
 
@@ -388,6 +390,7 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
        {"dog cluster alter-copy --min-copies auto", "likewise, except where one node's loss would stop writes"}}));
   add_redundancy_options(sub, arguments->copies, arguments->policy);
   add_min_copies_option(sub, arguments->min_copies, "no minimum");
+  sub->add_flag("--existing", arguments->existing, "Also convert the VDIs that survive fewer failures than new ones");
   sub->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });
 
   sub = cluster->add_subcommand("shutdown", "Stop all nodes cleanly");

@@ -21,6 +21,8 @@ constexpr std::array absent = {
     Absent{"dog vdi rename", "--pool", "to change the pool, use: dog vdi move NAME --pool POOL"},
     Absent{"dog vdi", "cache", "nodes have no write-back object cache to flush or delete"},
     Absent{"dog vdi", "-s", by_name},
+    Absent{"dog node", "add", "run `dog cluster token` here, and `dog cluster join` on the new machine"},
+    Absent{"dog node", "remove", "run `dog node drain NODE --wait`, then stop the node"},
     Absent{"dog node", "format", "a node is formatted when it joins a formatted cluster"},
     Absent{"dog cluster format", "-b", one_store},
     Absent{"dog cluster format", "-t", "a write always waits for every copy"},

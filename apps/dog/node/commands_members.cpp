@@ -10,6 +10,7 @@
 #include "apps/dog/cluster/pools.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/disaster/force.hpp"
+#include "apps/dog/node/safety.hpp"
 #include "apps/dog/output/table.hpp"
 
 namespace sd::dog {
@@ -28,7 +29,7 @@ void print_drain(const Options& options, const NodeNames& names, const client::N
 // vote without a successor (core/cluster/voters.cpp).
 std::string vote_note(const client::ClusterReport& report, const client::NodeEntry* node) {
   const auto can_vote = [](const client::NodeEntry& other) { return other.up && !other.voter && !other.draining; };
-  if (!node || !node->voter || !node->draining || std::ranges::any_of(report.nodes, can_vote) ||
+  if (!node || !node->voter || !node->draining || node->vote_is_spare || std::ranges::any_of(report.nodes, can_vote) ||
       std::ranges::count_if(report.nodes, &client::NodeEntry::voter) % 2 == 0)
     return "";
   return "\nnote: the drain finishes only when another node can take over its vote; add a node or a witness";
@@ -45,7 +46,19 @@ std::string domain_short_without(Client& client, const std::vector<client::PoolE
   return {};
 }
 
-void drain(const Options& options, Client& client, const std::string& name, bool on, bool wait) {
+// Returns whether the drain must leave fewer copies. Without `force`, the node itself refuses that, as it does a drain
+// without a majority.
+bool check_drain(const Options& options, Client& client, const client::NodeEntry& node, bool force) {
+  auto report = ask_safety(options, client, {client::Intent::drain, {node.id}});
+  if (!report) return false;
+  std::erase_if(report->risks, [](const client::Risk& risk) { return risk.kind == "unknown"; });
+  const bool lacks_domains = std::erase_if(report->risks, [](const auto& risk) { return risk.kind == "domains"; }) > 0;
+  expect_safe(report, "draining " + client.names().text(node), force);
+  if (lacks_domains && force) fmt::print(stderr, "warning: VDIs will have fewer copies until a node is added\n");
+  return force && (lacks_domains || !node.placed);
+}
+
+void drain(const Options& options, Client& client, const std::string& name, bool on, bool wait, bool force = false) {
   auto report = cluster_report(client);
   const client::NodeEntry* node = &find_node(options, client, report, name);
   const std::string id = id_text(node->id);
@@ -58,7 +71,7 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   const bool nothing_to_do = node->draining == on;
   client::NodeEntry before = *node;
   before.draining = on;
-  if (!nothing_to_do) client.call(client::NodeDrain{node->id, on});
+  if (!nothing_to_do) client.call(client::NodeDrain{node->id, on, on && check_drain(options, client, *node, force)});
   const auto look = [&] {
     report = cluster_report(client);
     const auto at = std::ranges::find(report.nodes, id, [](const auto& each) { return id_text(each.id); });
@@ -67,7 +80,7 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   look();
   if (const std::string early = vote_note(report, node); wait && !early.empty() && !options.json)
     fmt::print(stderr, "{} is being drained.{}\n", names.text(*node), early);
-  while (on && wait && node && !(node->drained && !node->voter)) {
+  while (on && wait && node && !node->is_retired()) {
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
     look();
   }
@@ -81,7 +94,7 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   if (!node)
     return print_drain(options, names, before, true,
                        "has been removed from the cluster: it was down, and all its data is on other nodes.");
-  const bool drained = node->drained && !node->voter;
+  const bool drained = node->is_retired();
   if (on && !node->up)
     return print_drain(options, names, *node, drained,
                        "is down. Once its data has been recovered from the other nodes, it is removed from the "
@@ -123,7 +136,9 @@ void add_membership_commands(CLI::App& app, const Options& options, Client& clie
   sub->add_option("NODE", *name, "Node name, address, ID or ID prefix")->required();
   auto wait = std::make_shared<bool>(false);
   sub->add_flag("--wait", *wait, "Wait until all its data is on other nodes");
-  sub->callback([&options, &client, name, wait] { drain(options, client, *name, true, *wait); });
+  const auto force = std::make_shared<bool>(false);
+  add_force_flag(sub, *force);
+  sub->callback([&options, &client, name, wait, force] { drain(options, client, *name, true, *wait, *force); });
   sub = node->add_subcommand("undrain", "Cancel a drain, so that the node stores data again");
   sub->footer(examples({{"dog node undrain 10.0.0.4:7000", "data moves back to it"}}));
   sub->add_option("NODE", *name, "Node name, address, ID or ID prefix")->required();

@@ -14,6 +14,7 @@
 #include "apps/dog/cluster/space.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/node/commands_sideline.hpp"
+#include "apps/dog/node/safety.hpp"
 #include "apps/dog/output/table.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
@@ -84,7 +85,8 @@ void list_nodes(const Options& options, Client& client) {
                        {"vnodes", node.vnodes},
                        {"starts", node.incarnation},
                        {"draining", node.draining},
-                       {"drained", node.drained && !node.voter},
+                       {"drained", node.is_retired()},
+                       {"maintenance_s", node.maintenance_s},
                        {"placed", node.placed},
                        {"awaited", node.awaited},
                        {"slow", slow[node.id].slow},
@@ -295,9 +297,14 @@ void stat(const Options& options, Client& client, unsigned interval_s, unsigned 
   }
 }
 
-void kill(const Options& options, Client& client, const std::string& name) {
+void kill(const Options& options, Client& client, const std::string& name, bool force) {
   const auto report = cluster_report(client);
   const auto& node = find_node(options, client, report, name);
+  const std::string action = "stopping " + client.names().text(node);
+  // Without a majority nothing is served, and a stop cannot make that worse.
+  if (report.leader != 0 && node.up)
+    expect_safe(ask_safety(options, client, {client::Intent::stop, {node.id}, stop_reservation_s, force}), action,
+                force);
   client_of(options, node).call(client::NodeStop{});
   if (options.json)
     fmt::print("{}\n", json({{"id", id_text(node.id)}, {"address", node.address}, {"stopping", true}}).dump(2));
@@ -373,7 +380,7 @@ void df(const Options& options, Client& client) {
   fmt::print("\n");
   print_pools(options, pools);
   fmt::print("\n");
-  if (pools.size() == 1)
+  if (pools.size() == 1 && report.leader != 0)
     fmt::print("Clients can write about {} more with {} before the first node is full.\n",
                format_size(pools.front().space.writable), to_string(usual_redundancy(pools.front().pool)));
   space.print_summary(client, report.vdi_bytes);
@@ -384,7 +391,9 @@ void df(const Options& options, Client& client) {
 // "down" is a node in its grace time: its share of the data is kept for it. "out": others have taken its share.
 std::string state_text(const client::NodeEntry& node) {
   std::string text = node.up ? "up" : node.placed ? "down (grace)" : "down (out)";
-  if (node.draining) text += node.drained && !node.voter ? ", drained" : ", draining";
+  if (node.draining) text += node.is_retired() ? ", drained" : ", draining";
+  if (node.maintenance_s > 0) text += ", maintenance";
+  if (node.lacks_drives) text += ", no drive";
   if (node.awaited) text += ", awaited";
   return text;
 }
@@ -425,10 +434,12 @@ void add_node_commands(CLI::App& app, const Options& options, Client& client) {
   sub->callback(
       [&options, &client, number, count] { stat(options, client, std::max(*number, 1u), *number == 0 ? 1 : *count); });
 
-  sub = node->add_subcommand("kill", "Stop a node cleanly");
-  sub->footer(examples({{"dog node kill 10.0.0.4", "same as sending it SIGTERM"}}));
+  sub = node->add_subcommand("kill", "Stop a node cleanly, if that is safe")->alias("stop");
+  sub->footer(examples({{"dog node kill 10.0.0.4", "like SIGTERM, but refused if guests would have to wait"}}));
   named(sub);
-  sub->callback([&options, &client, name] { kill(options, client, *name); });
+  const auto force = std::make_shared<bool>(false);
+  add_force_flag(sub, *force);
+  sub->callback([&options, &client, name, force] { kill(options, client, *name, *force); });
 
   sub = cluster->add_subcommand("df", "Show the capacity and free space of the nodes and pools");
   sub->footer(examples({{"dog cluster df", "also estimates how much clients can still write"}}));

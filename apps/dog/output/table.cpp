@@ -9,6 +9,7 @@
 #include <clocale>
 #include <cstdlib>
 #include <cwchar>
+#include <ranges>
 #include <string>
 
 #include "core/api/printable_text.hpp"
@@ -78,26 +79,56 @@ std::string Table::plain() const {
   return out;
 }
 
-std::string Table::text() const {
+std::string wrapped(std::string_view first, std::string_view text, std::size_t columns) {
+  std::string out(first);
+  std::size_t at = first.size();
+  for (const auto each : std::views::split(text, ' ')) {
+    const std::string_view word(each.begin(), each.end());
+    if (at > first.size()) {
+      const bool fits = at + 1 + width(word) <= columns;
+      out += fits ? " " : "\n" + std::string(first.size(), ' ');
+      at = fits ? at + 1 : first.size();
+    }
+    out += word;
+    at += width(word);
+  }
+  return out + "\n";
+}
+
+std::string Table::text(std::size_t columns) const {
   std::vector<std::size_t> widths;
   for (const Column& column : columns_) widths.push_back(width(column.title));
   for (const auto& row : rows_)
     for (std::size_t i = 0; i < row.size(); ++i)
       if (const std::size_t cell = width(row[i].text); cell <= widest_column) widths[i] = std::max(widths[i], cell);
+  std::string out;
+  std::vector<std::size_t> shown{0};
+  for (std::size_t i = 1, used = widths[0]; i < columns_.size(); ++i) {
+    if (used + 2 + widths[i] > columns && shown.size() > 1) {
+      out += part(shown, widths) + "\n";
+      shown = {0};
+      used = widths[0];
+    }
+    shown.push_back(i);
+    used += 2 + widths[i];
+  }
+  return out + part(shown, widths);
+}
 
+std::string Table::part(const std::vector<std::size_t>& shown, const std::vector<std::size_t>& widths) const {
   std::string out;
   const auto put = [&](std::size_t i, std::string_view cell, Tone tone) {
     const std::string space(widths[i] - std::min(widths[i], width(cell)), ' ');
-    const bool last = i + 1 == columns_.size();
+    const bool last = i == shown.back();
     if (columns_[i].align == Align::right)
       out += space + toned(tone, cell);
     else
       out += toned(tone, cell) + (last ? "" : space);
     out += last ? "\n" : "  ";
   };
-  for (std::size_t i = 0; i < columns_.size(); ++i) put(i, columns_[i].title, Tone::strong);
+  for (const std::size_t i : shown) put(i, columns_[i].title, Tone::strong);
   for (const auto& row : rows_)
-    for (std::size_t i = 0; i < columns_.size(); ++i) put(i, row[i].text, row[i].tone);
+    for (const std::size_t i : shown) put(i, row[i].text, row[i].tone);
   return out;
 }
 

@@ -28,12 +28,6 @@ namespace sd::dog {
 
 namespace {
 
-template <typename T>
-T must(std::expected<T, std::string> result) {
-  if (!result) throw CommandError(exit_code::failed, result.error());
-  if constexpr (!std::is_void_v<T>) return std::move(*result);
-}
-
 void say(const Options& options, const json& for_programs, const std::string& for_people) {
   fmt::print("{}\n", options.json ? for_programs.dump(2) : for_people);
 }

@@ -1,16 +1,20 @@
 #include "core/admin/handlers/cluster_requests.hpp"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "core/admin/cluster_view.hpp"
 #include "core/base/program_version.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/drain.hpp"
+#include "core/cluster/lineage.hpp"
 #include "core/cluster/name_prefix.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "core/health/cluster_check.hpp"
 #include "core/health/degraded_report.hpp"
+#include "core/health/operation_findings.hpp"
+#include "core/health/safety.hpp"
 
 namespace sd::client {
 
@@ -25,6 +29,8 @@ void ClusterRequests::on(MakeFs& request) {
   if (state.formatted && !force)
     return call_.fail(SdError::invalid_parms,
                       "the cluster is already formatted; --force formats it again and deletes every VDI");
+  if (const std::string why = why_not_format(call_.backend.status()); !why.empty() && !force)
+    return call_.fail(SdError::invalid_parms, why + ". --force formats a second cluster");
   if (call_.refuses(cluster::format_objection(state))) return;
   if ((request.flags & static_cast<std::uint16_t>(~format_force)) != 0 || (request.flags != 0 && !call_.own()))
     return call_.unsupported("format flags");
@@ -112,11 +118,21 @@ void ClusterRequests::on(ClusterStatus&) {
   report.serving = status.serving;
   report.trouble = status.trouble;
   const std::vector<NodeId> voters = call_.backend.voters(), awaited = state.missing();
-  for (const auto& [id, member] : state.members)
+  std::map<NodeId, std::uint32_t> owned;
+  if (!state.reservations.empty())
+    for (const auto& [name, vid] : state.live_disks()) ++owned[state.find(vid)->owner];
+  for (const auto& [id, member] : state.members) {
     report.nodes.push_back({id, starts_of(member.incarnation), to_string(member.address), member.zone, member.vnodes,
                             member.up, id == status.leader_id, member.placed, member.draining, state.is_drained(id),
                             member.witness, std::ranges::binary_search(voters, id),
                             std::ranges::binary_search(awaited, id)});
+    NodeEntry& entry = report.nodes.back();
+    entry.lacks_drives = member.lacks_drives;
+    entry.vote_is_spare = entry.voter && member.draining && is_vote_spare(state, voters, id);
+    if (!is_in_maintenance(state, id)) continue;
+    entry.maintenance_s = state.clock.seconds_until(state.reservations.at(id).until_ms);
+    entry.still_owns = owned[id];
+  }
   report.grace_ms = state.grace_ms;
   report.waits_for = waits_for(call_.backend);
   report.recovery_off = state.recovery_off;
@@ -165,14 +181,10 @@ void ClusterRequests::on(NodeDrain& request) {
   Waiting waiting;
   waiting.what = (request.on ? "drain " : "undrain ") + node_text(*member);
   const cluster::State& state = call_.backend.state();
-  if (const cluster::Pool* pool = shortage_without(state, *member).pool)
-    waiting.without_nodes = "too few " + pool->domain + "s would remain for the required copies" +
-                            in_pool_text(state, *pool) + "; " + how_to_add_domain(*pool) +
-                            (pool->domain == node_domain ? "" : " or in the same one") +
-                            " first, or lower the redundancy of the " +
-                            (state.pools.size() == 1 ? "cluster (`dog cluster alter-copy`)" : "pool (`dog pool set`)") +
-                            " and of its VDIs (`dog vdi alter-copy`)";
-  call_.propose(cluster::Drain{request.id, request.on}, std::move(waiting));
+  if (request.force && call_.refuses(cluster::level_objection(state, operations_level))) return;
+  if (const cluster::Pool* pool = shortage_without(state, *member, request.force).pool)
+    waiting.without_nodes = domain_shortage_text(state, *pool);
+  call_.propose(cluster::Drain{request.id, request.on, request.force}, std::move(waiting));
 }
 
 void ClusterRequests::on(GraceTime& request) {
@@ -185,11 +197,12 @@ void ClusterRequests::on(ClusterAlterCopy& request) {
   if (!call_.usable()) return;
   const cluster::State& state = call_.backend.state();
   const std::string problem =
-      redundancy_problem(request.copies, request.policy, state, state.pools.at(cluster::default_pool));
+      request.grows ? ""
+                    : redundancy_problem(request.copies, request.policy, state, state.pools.at(cluster::default_pool));
   if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   Waiting waiting;
   waiting.what = "change the default redundancy";
-  call_.propose(cluster::AlterDefault{request.copies, request.policy}, std::move(waiting));
+  call_.propose(cluster::AlterDefault{request.copies, request.policy, request.grows}, std::move(waiting));
 }
 
 void ClusterRequests::on(AlterClusterCopy& request) {

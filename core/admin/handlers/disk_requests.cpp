@@ -9,6 +9,7 @@
 #include "core/admin/handlers/snapshot_requests.hpp"
 #include "core/admin/handlers/trash_requests.hpp"
 #include "core/api/internal_vdis.hpp"
+#include "core/cluster/copy_limit.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/lineage.hpp"
 #include "core/cluster/placement.hpp"
@@ -243,7 +244,7 @@ void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint
     return call_.fail(SdError::vdi_exist, "a VDI named " + quoted(name) + " already exists");
   const cluster::State& state = call_.backend.state();
   const cluster::Pool& pool = named_pool ? *named_pool : state.pools.at(cluster::default_pool);
-  const std::size_t zones = storing_zones(state, pool, true);
+  const std::size_t zones = most_replicas(state, pool, policy);
   if (policy != 0) {
     const std::string problem = policy_problem(policy, state, pool, zones);
     if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);

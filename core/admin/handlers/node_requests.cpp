@@ -98,7 +98,7 @@ void NodeRequests::on(DiskTraffic&) { call_.report(call_.backend.traffic()); }
 void NodeRequests::on(DiskCacheHits&) { call_.report(call_.backend.cache_hits()); }
 
 void NodeRequests::on(NodeStop&) {
-  call_.audit("stop this node");
+  call_.record("stop node " + call_.backend.name_of_member(call_.backend.status().id));
   call_.backend.stop_node();
   call_.done(Success{});
 }
@@ -212,7 +212,7 @@ void NodeRequests::on(NodeDisks&) {
 void NodeRequests::on(NodeDrives&) {
   const NodeStatus status = call_.backend.status();
   NodeDriveList list;
-  for (const DiskStatus& disk : status.disks) list.drives.push_back({as_node_disk(disk), disk.store});
+  for (const DiskStatus& disk : status.disks) list.drives.push_back({as_node_disk(disk), disk.store, disk.serial});
   call_.report(list);
 }
 
@@ -225,17 +225,20 @@ void NodeRequests::on(NodeDiskChange& request) {
   constexpr const char* names[] = {"plug", "unplug", "unplug immediately", "drain", "fill"};
   if (request.path.empty() || request.path.front() != '/')
     return call_.fail(SdError::invalid_parms, "name a drive by the absolute path of its directory on the node");
-  call_.audit(std::string(setup.wipe ? "wipe and " : "") +
-              (setup.salvage ? "salvage" : names[static_cast<std::size_t>(request.change)]) + " drive " +
-              quoted(request.path));
-  const std::string why = call_.backend.change_disk(request.path, request.change, setup);
+  const std::string why = call_.backend.change_disk(request.path, request.change, setup, request.force);
+  call_.record(std::string(setup.wipe ? "wipe and " : "") +
+                   (setup.salvage ? "salvage" : names[static_cast<std::size_t>(request.change)]) + " drive " +
+                   quoted(request.path) + " of " + call_.backend.name_of_member(call_.backend.status().id) +
+                   (request.force ? ", forced" : ""),
+               why);
   if (!why.empty()) return call_.fail(SdError::invalid_parms, quoted(request.path) + ": " + why);
   call_.done(Success{});
 }
 
 void NodeRequests::on(DismissDrive& request) {
-  call_.audit("dismiss drive " + quoted(request.name));
   const std::string why = call_.backend.dismiss_drive(request.name);
+  call_.record(
+      "dismiss drive " + quoted(request.name) + " of " + call_.backend.name_of_member(call_.backend.status().id), why);
   if (!why.empty()) return call_.fail(SdError::invalid_parms, quoted(request.name) + ": " + why);
   call_.done(Success{});
 }

@@ -45,7 +45,7 @@ std::uint64_t rate(std::uint64_t now, std::uint64_t before, std::int64_t ms) {
 std::string_view state_of(const Look::Node& node) {
   const client::NodeEntry& entry = node.entry;
   if (!entry.up) return entry.placed ? "down, its share is kept" : "down, others hold its share";
-  if (entry.drained && !entry.voter) return "drained";
+  if (entry.is_retired()) return "drained";
   if (entry.draining) return "being drained";
   if (entry.witness) return "up";
   if (!node.report) return "does not answer";
@@ -142,6 +142,7 @@ void ClusterStory::open_findings(const Look& next, std::vector<Alert>& alerts) {
     }
     open.finding = finding;
     open.since_ms = std::min(open.since_ms, next.time_ms);  // the clock may have been set back
+    if (finding.in_maintenance) continue;
     if (finding.severity == Severity::note || next.time_ms - open.since_ms < failure_timeout_ms_) continue;
     if (const auto last = alerted_ms_.find(key); last != alerted_ms_.end() && next.time_ms - last->second < reminder_ms)
       continue;
@@ -356,7 +357,8 @@ std::string ClusterStory::trouble() const {
   if (look_.time_ms == 0) return "the cluster has not been polled yet\n";
   std::string text;
   for (const client::Finding& finding : look_.findings.findings)
-    if (finding.severity == Severity::error || client::is_failed_drive(finding))
+    if ((finding.severity == Severity::error || client::is_failed_drive(finding)) && !finding.in_maintenance &&
+        !finding.is_muted)
       text += finding.code + ": " + finding.text + "\n";
   return text;
 }
@@ -370,12 +372,22 @@ std::span<const Metric<Look>> cluster_metrics() {
        [](const Look& l, Samples& s) {
          std::set<std::pair<Severity, std::string>> seen;  // two mirrors, one series
          for (const client::Finding& f : l.findings.findings)
-           if (seen.emplace(f.severity, f.code + " " + f.node).second)
-             s.add(1, {{"severity", text_of(f.severity)}, {"code", f.code}, {"subject", f.node}});
+           if (seen.emplace(f.alert_severity(), f.code + " " + f.node).second)
+             s.add(1, {{"severity", text_of(f.alert_severity())}, {"code", f.code}, {"subject", f.node}});
        }},
       {"sheepdog_cluster_node_up", gauge, "1 if the node is up",
        [](const Look& l, Samples& s) {
          for (const Look::Node& node : l.nodes) s.add(node.entry.up, {{"node", node.entry.address}});
+       }},
+      {"sheepdog_cluster_node_maintenance_seconds", gauge, "Time until the node's maintenance ends; 0: it has none",
+       [](const Look& l, Samples& s) {
+         for (const Look::Node& node : l.nodes) s.add(node.entry.maintenance_s, {{"node", node.entry.address}});
+       }},
+      {"sheepdog_cluster_tolerated_failures", gauge,
+       "Further nodes that may fail before guests wait; absent if unknown",
+       [](const Look& l, Samples& s) {
+         if (const auto& summary = l.findings.summary; summary && summary->tolerated_failures)
+           s.add(unsigned{*summary->tolerated_failures});
        }},
       {"sheepdog_cluster_space_bytes", gauge, "Total drive capacity",
        [](const Look& l, Samples& s) { s.add(space_of(l).size); }},

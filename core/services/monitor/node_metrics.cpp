@@ -51,8 +51,8 @@ constexpr Metric<NodeMeasured> table[] = {
      [](const M& m, S& s) {
        std::set<std::tuple<client::Severity, std::string_view, std::string_view>> seen;  // two drives, one series
        for (const client::Finding& f : m.node.findings.findings)
-         if (seen.emplace(f.severity, f.code, f.node).second)
-           s.add(1, {{"severity", severity_text(f.severity)}, {"code", f.code}, {"subject", f.node}});
+         if (seen.emplace(f.alert_severity(), f.code, f.node).second)
+           s.add(1, {{"severity", severity_text(f.alert_severity())}, {"code", f.code}, {"subject", f.node}});
      }},
     {"sheepdog_members", gauge, "Cluster members",
      [](const M& m, S& s) {

@@ -15,7 +15,8 @@ namespace {
 std::string node_state(const Look& look, const Look::Node& node) {
   const client::NodeEntry& entry = node.entry;
   std::string text = node.is_silent() ? "no reply" : entry.up ? "up" : entry.placed ? "down (grace)" : "down (out)";
-  if (entry.draining) text += entry.drained && !entry.voter ? ", drained" : ", draining";
+  if (entry.draining) text += entry.is_retired() ? ", drained" : ", draining";
+  if (entry.maintenance_s > 0) text += ", maintenance";
   if (entry.awaited) text += ", awaited";
   if (node.slow.slow) text += ", slow";
   if (node.slow.flapping) text += ", flapping";

@@ -68,8 +68,9 @@ void ClusterServer::follow(const MonitorOptions& options, const runtime::Log& lo
   story_ = ClusterStory(options.failure_timeout.count(), read_history(options.history_path));
   for (const Receiver& receiver : options.receivers) senders_.emplace_back(receiver, log);
   start();
-  follower_ =
-      std::make_unique<Follower>(options.first, options.keys, [log](const std::string& text) { log.warning(text); });
+  follower_ = std::make_unique<Follower>(
+      options.first, options.keys, [log](const std::string& text) { log.warning(text); },
+      KnownCluster(options.cluster_path));
   looking_ = std::thread([this, interval = options.interval] {
     std::unique_lock lock(mutex_);
     while (!end_) {

@@ -28,6 +28,7 @@ struct MonitorOptions {
   std::chrono::milliseconds interval{};         // between two looks
   std::chrono::milliseconds failure_timeout{};  // what is wrong for so long causes an alert
   std::string history_path;                     // empty: the history ends with the process
+  std::string cluster_path;                     // see KnownCluster
   std::vector<Receiver> receivers;
 };
 

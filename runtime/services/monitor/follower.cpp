@@ -71,8 +71,13 @@ bool Follower::ask_any(Look& look, std::string& asked) {
   for (const std::string& address : candidates) {
     auto report = ask<client::ClusterReport>(address, client::ClusterStatus{});
     if (!report || (!asked.empty() && report->leader == 0)) continue;
+    if (std::string why = cluster_.objection(address, *report); !why.empty()) {
+      problem_ = std::move(why);
+      continue;
+    }
     auto findings = ask<client::CheckReport>(address, client::ClusterCheck{});
     if (!findings) continue;
+    cluster_.follow(*report);
     look.cluster = std::move(*report);
     look.findings = std::move(*findings);
     asked = address;

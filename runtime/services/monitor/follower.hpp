@@ -12,14 +12,17 @@
 #include "runtime/client/cluster_client.hpp"
 #include "runtime/client/node_survey.hpp"
 #include "runtime/secure/key_watch.hpp"
+#include "runtime/services/monitor/known_cluster.hpp"
 
 namespace sd::monitor {
 
 class Follower {
  public:
   // `first`: nodes to ask until others are known. `keys`: with which to prove that one may ask; may be empty.
-  Follower(std::vector<Endpoint> first, secure::KeyPaths keys, secure::KeyWatch::Warn warn)
-      : first_(std::move(first)), keys_("monitor", std::move(keys), nullptr, std::move(warn)) {}
+  Follower(std::vector<Endpoint> first, secure::KeyPaths keys, secure::KeyWatch::Warn warn, KnownCluster cluster)
+      : first_(std::move(first)),
+        keys_("monitor", std::move(keys), nullptr, std::move(warn)),
+        cluster_(std::move(cluster)) {}
 
   // Asks all nodes that are up. Takes some seconds at most, however many do not answer.
   Look look();
@@ -67,6 +70,7 @@ class Follower {
   std::atomic<bool> ended_ = false;
   const std::vector<Endpoint> first_;
   secure::KeyWatch keys_;
+  KnownCluster cluster_;
   std::vector<std::string> known_;  // nodes that were up at the last look
   std::string problem_;             // why the last one that was asked did not answer
   std::mutex mutex_;                // of all below

@@ -138,11 +138,9 @@ kill_node 2
 check "one node is down" wait_until 60 "the node to be down" sees_nodes 0 2
 check_exit 0 'is down.*has been recovered from the other nodes' "drain does not claim that it serves" \
   dog_on 0 node drain "$SD_BIND:$(node_port 2)"
-check_exit 0 'take over its vote' "it says what else the drain needs" dog_on 0 node drain "$SD_BIND:$(node_port 2)"
 is_removed() { holds "all(n['up'] for n in d)" dog_on 0 --json node list; }
-SD_NODES=4
-check "recovery is enabled, and a node joins" eval 'dog_on 0 cluster recover enable && start_node 3 --gateway'
-check "the node then leaves the list" wait_until 60 "the node to be removed" is_removed
+check "recovery is enabled" dog_on 0 cluster recover enable
+check "the node then leaves the list, although no other can take its vote" wait_until 60 "the node to be removed" is_removed
 
 phase "A node of release 1739b1e"
 old=$(node_port 10)

@@ -164,13 +164,16 @@ check "what was written is still there" reads_back 1
 phase "All nodes start before their disks are mounted"
 further=("$(disk_of 0 3)" "$(disk_of 1 2)" "$(disk_of 2 1)")
 on_all() { local i; for i in 0 1 2; do eval "$1" || return; done; }
+unmount_drive() { mv "$1" "$1.unmounted"; }
+mount_drive() { rm -rf "$1" && mv "$1.unmounted" "$1"; }
 check "all objects are on further disks" eval 'mkdir "${further[0]}" && md 0 plug "${further[0]}" &&
   on_all "md \$i drain \$(node_dir \$i) --wait"'
-check "the nodes are killed, and start without them" eval "on_all 'kill_node \$i' && on_all 'start_node \$i'"
+check "the nodes are killed, and start without them" eval "on_all 'kill_node \$i && unmount_drive \"\${further[i]}\"' && on_all 'start_node \$i'"
 check "objects wait" wait_until 60 "a line in a log" grep -q 'waiting for a node with a complete copy' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
-check "node 0 starts with its disk again" eval 'kill_node 0 && start_node 0 --disk "${further[0]}"'
+check "node 0 starts with its disk again" eval 'kill_node 0 && mount_drive "${further[0]}" && start_node 0'
 check "it is refused, with the advice to keep it" disks 0 "'--take-back-disks' in s['disk3']['reason']"
-check "the nodes take them back" on_all 'kill_node $i && start_node $i --disk "${further[i]}" --take-back-disks'
+check "the nodes take them back" on_all 'kill_node $i && { ((i == 0)) || mount_drive "${further[i]}"; } &&
+  start_node $i --disk "${further[i]}" --take-back-disks'
 check "all copies are there" wait_healthy 0
 check "nothing is lost" reads_back 0
 check "their first disks take objects again" on_all 'md $i undrain $(node_dir $i)'
@@ -192,9 +195,9 @@ check "a disk is written" eval 'dog_on 0 vdi create lone 128M && pattern 60 -c "
 check "node 0 keeps all on a further disk" eval 'mkdir "$(disk_of 0 4)" && md 0 plug "$(disk_of 0 4)" && md 0 drain "$(node_dir 0)" --wait'
 check "and still does after a restart" eval 'stop_node 0 && start_node 0 --disk "$(disk_of 0 4)" && wait_healthy 0 && disks 0 "d[0][\"state\"] == \"emptying\""'
 check "it is written again without node 1" eval 'kill_node 1 && pattern 60 -c "write -P 2 0 128M" -c flush'
-check "node 0 starts without that disk, and node 1 returns" eval 'stop_node 0 && start_node 0 && start_node 1 --disk "$(disk_of 1 2)"'
+check "node 0 starts without that disk, and node 1 returns" eval 'stop_node 0 && unmount_drive "$(disk_of 0 4)" && start_node 0 && start_node 1 --disk "$(disk_of 1 2)"'
 check "objects wait" wait_until 60 "a line in a log" grep -q 'waiting for nodes that may hold newer' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
-check "the disk is taken back" eval 'stop_node 0 && start_node 0 --disk "$(disk_of 0 4)" --take-back-disks && wait_healthy 0'
+check "the disk is taken back" eval 'stop_node 0 && mount_drive "$(disk_of 0 4)" && start_node 0 --take-back-disks && wait_healthy 0'
 check "nothing is lost" pattern 60 -c 'read -P 2 0 128M'
 
 phase "A weight by size"
