@@ -89,7 +89,7 @@ struct NodeEntry {
   std::uint32_t still_owns = 0;     // VDIs; counted only in maintenance
   bool lacks_drives = false;
   bool vote_is_spare = false;  // no node can take its vote, and the other voters are a majority without it
-  bool is_retired() const { return drained && (!voter || vote_is_spare); }  // it can be stopped for good
+  bool is_retired() const { return drained && (!voter || vote_is_spare); }  // it can be stopped permanently
   static void tagged_fields(auto& s, auto& f) {
     f.at(20)(s.maintenance_s, s.still_owns, s.lacks_drives, s.vote_is_spare);
   }

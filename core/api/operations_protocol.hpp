@@ -33,7 +33,7 @@ struct SafetyQuery {
   static void fields(auto& s, auto&& f) { f(s.intent, s.nodes, s.conditions); }
 };
 
-// Likewise, and after a yes the nodes count as down for everybody else. Not for a drain.
+// The same check. If it passes, later checks count these nodes as down. Not for a drain.
 struct ReserveNodes {
   static constexpr std::uint32_t number = 1701;
   static constexpr bool needs_current_state = true;

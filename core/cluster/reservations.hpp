@@ -1,6 +1,6 @@
 // Nodes that an operator is about to stop: docs/design/safety.md. From operations_level on.
 //
-// The log only orders the reservations. Whoever has made one then judges it against the earlier ones.
+// The log only orders the reservations. The proposer then checks its reservation against the earlier ones.
 #pragma once
 
 #include <cstdint>

@@ -331,7 +331,7 @@ cluster::VoterCandidate Leader::candidate(Time now, NodeId node, bool voter) con
   return c;
 }
 
-// Its proposer judges it by the voters as of that entry.
+// The proposer of a reservation checks it against the voters as of its log entry.
 bool Leader::has_pending_reservation() const {
   const raft::Raft& raft = *context_.raft;
   if (context_.state.level < operations_level) return false;
