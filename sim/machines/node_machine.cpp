@@ -512,12 +512,13 @@ void NodeMachine::after_step(unsigned kind, ShardIndex index) {
     const bool removed =
         node_->fatal().contains("does not know the node") && !world_.newest_state().member(standing().id);
     // Raising the level waits for members only, so a node that was drained and removed may still run the old release.
+    const auto is_here = [&](const auto& each) { return each.second.address == options_.address; };
     const bool left_behind = node_->fatal().contains("install the release") &&
                              world_.newest_state().level > options_.levels.newest &&
-                             !world_.newest_state().member(standing().id);
+                             std::ranges::none_of(world_.newest_state().members, is_here);
     if (!removed && !left_behind) world_.checkers->on_fatal(*this);
     if (left_behind) install({first_level, next_level});  // as the message tells the operator
-    ++options_.boot;  // see runtime/node/boot_mark.hpp
+    ++options_.boot;                                      // see runtime/node/boot_mark.hpp
     die(false);
     if (store_is_lost_ || removed) wipe();  // as the message tells the operator
     world_.circumstances.lost_volatile = true;
