@@ -123,8 +123,7 @@ void replace_log(const Options& options, Client& client, const client::ClusterRe
     if (&survivor != &newest) request.survivors.push_back(survivor.node.id);
   Client founder = client_of(options, newest.node);
   founder.call(request);
-  const auto absent =
-      all.size() > 1 || own.has_lost_log ? await_survivors(options, founder, all) : std::vector<std::string>{};
+  const auto absent = await_survivors(options, founder, all);
   if (options.json)
     return fmt::print("{}\n", json({{"given_up", missing},
                                     {"new_configuration", true},

@@ -132,7 +132,7 @@ def test_a_bucket_is_not_served_from_an_older_catalog_and_comes_back_with_its_dr
     wait_until("the declaration", lambda: node.run_dog("cluster", "recover", "force", "--yes").returncode == 0)
 
     wait_until("the salvage", lambda: node.run_dog("node", "md", "salvage", found).returncode == 0)
-    wait_until("the advice", lambda: "is not served" in codes(node))
+    wait_for_finding(node, "is not served")
     assert node.run_dog("vdi", "read", ".http.catalog", 0, 4096).returncode != 0
     node.dog("vdi", "loss", "--acknowledge", "--all", "--yes")
     wait_until("the bucket", lambda: all(s3(port, "GET", path) == photo for path, photo in photos.items()))
@@ -150,7 +150,7 @@ def test_a_drive_that_was_left_out_is_taken_back_without_a_loss(cluster):
     node.options = [*LIGHT, *usual, "--rebuild-directory"]
     node.start()
     wait_until("the forced recovery", lambda: node.run_dog("cluster", "recover", "force", "--yes").returncode == 0)
-    wait_until("the advice", lambda: "--take-back-disks" in codes(node))
+    wait_for_finding(node, "--take-back-disks")
 
     node.kill()
     node.options = [*LIGHT, *usual, *late, "--take-back-disks"]
@@ -171,7 +171,7 @@ def keep_an_outdated_log(cluster):
     write(rebuilt, "vm", LATE)
     cluster.kill()
     rebuilt.start()  # this empties the drive's journal
-    wait_until("the node", lambda: "NO_MAJORITY" in codes(rebuilt))
+    wait_for_finding(rebuilt, "NO_MAJORITY")
     rebuilt.kill()
     shutil.rmtree(rebuilt.directory)
     rebuilt.options += ["--rebuild-directory", "--seed", f"{HOST}:{outdated.port}"]
@@ -187,13 +187,20 @@ def codes(node):
     return node.run_dog("--json", "cluster", "check").stdout
 
 
+def wait_for_finding(node, text):
+    try:
+        wait_until(text, lambda: text in codes(node))
+    except TimeoutError as error:
+        raise TimeoutError(f"{error}; the check says: {node.run_dog('cluster', 'check').stdout}") from None
+
+
 def test_a_node_whose_copy_is_newer_than_the_kept_log_exits_and_keeps_it(cluster):
     outdated, rebuilt = keep_an_outdated_log(cluster)
     for _ in range(2):
         command = [BINARIES / "sheep", "-b", HOST, "-p", rebuilt.port, *rebuilt.options, rebuilt.directory]
         result = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=30, check=False)
         assert result.returncode == 3 and "log is newer" in result.stdout + result.stderr
-    wait_until("the record", lambda: "DATA_LOST" in codes(outdated))
+    wait_for_finding(outdated, "DATA_LOST")
     assert contents(outdated, "vm") == {OLD}
 
 
@@ -208,7 +215,7 @@ def test_what_a_salvage_cannot_use_is_read_from_a_separate_cluster(cluster):
     wait_until("the forced recovery", lambda: rebuilt.run_dog(*force).returncode == 0)
     rebuilt.dog(*force, *(f"{HOST}:{node.port}" for node in cluster.nodes if node is not rebuilt))
     # The node has restarted since its last copy of the cluster state, so that copy does not vouch for its storage.
-    wait_until("the advice", lambda: "recover force --damaged" in codes(rebuilt))
+    wait_for_finding(rebuilt, "recover force --damaged")
     rebuilt.dog(*force, "--damaged")
     wait_until("the data", lambda: "DATA_UNAVAILABLE" not in codes(rebuilt))
     assert contents(rebuilt, "vm") == {LATE + OLD[4096:]}
@@ -222,7 +229,7 @@ def test_changes_that_no_copy_has_are_reported_until_they_are_acknowledged(clust
         path.unlink()
     rebuilt.start()
 
-    wait_until("the finding", lambda: "CHANGES_LOST" in codes(outdated))
+    wait_for_finding(outdated, "CHANGES_LOST")
     assert [loss["name"] for loss in outdated.dog("vdi", "loss")] == ["vm"]
     outdated.dog("vdi", "loss", "--acknowledge", "--all", "--yes")
     wait_until("the end of the loss", lambda: not re.search("CHANGES_LOST|DATA_LOST", codes(outdated)))
