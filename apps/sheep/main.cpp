@@ -252,7 +252,9 @@ std::expected<std::vector<sd::runtime::DriveRecord>, std::string> find_recorded_
   std::map<std::string, std::string> configured;
   for (const std::string& path : a.disks) configured[real_path(path)] = path;
   for (sd::runtime::DriveRecord& record : *records) {
-    const auto found = sd::runtime::locate_drive(record, a.disk_timeout_s);
+    const auto found = sd::runtime::await_drive(record, a.disk_timeout_s, [&] {
+      fmt::print(stderr, "sheep: the machine has just booted; waiting for the drive {}\n", record.path);
+    });
     record.path = found.value_or(record.path);
     if (const auto same = configured.find(real_path(record.path)); same != configured.end())
       record.path = same->second;

@@ -36,7 +36,6 @@ class Values {
   void of(const cluster::CloneVdi& c) { add("new name " + c.name); }
   void of(const cluster::SetGrace& c) { add(duration_text(c.milliseconds / 1000)); }
   void of(const cluster::SetScrubPeriod& c) { add(duration_text(c.seconds)); }
-  void of(const cluster::SetTrashRetention& c) { add(duration_text(c.keep_s)); }
   void of(const cluster::Reserve& c) { add("for " + duration_text(c.span_s)); }
   void of(const cluster::Invite& c) { add("for " + duration_text(c.span_s)); }
   void of(const cluster::SetMute& c) { add(c.span_s == 0 ? "" : "for " + duration_text(c.span_s)); }

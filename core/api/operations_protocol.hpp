@@ -33,7 +33,7 @@ struct SafetyQuery {
   static void fields(auto& s, auto&& f) { f(s.intent, s.nodes, s.conditions); }
 };
 
-// The same check. If it passes, later checks count these nodes as down. Not for a drain.
+// The same check. If it passes, later checks count these nodes as down, or as draining.
 struct ReserveNodes {
   static constexpr std::uint32_t number = 1701;
   static constexpr bool needs_current_state = true;

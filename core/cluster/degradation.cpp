@@ -147,7 +147,7 @@ std::vector<Cause> layout_causes(const State& state, const Pool& pool, Redundanc
   std::map<std::string, NameList> zones;
   NameList others(named_per_cause, bytes_per_cause);
   std::size_t storing = 0;
-  bool can_undrain = false;
+  bool can_undrain = false, lacks_drive = false;
   for (const Member* member : members_by_address(state)) {
     if (member->vnodes > 0 && !has_class_of(pool, *member)) continue;
     const std::string address = node_text(*member);
@@ -160,6 +160,7 @@ std::vector<Cause> layout_causes(const State& state, const Pool& pool, Redundanc
       others.add(address + (member->witness ? " is a witness" : " is a gateway"));
     } else if (member->lacks_drives) {
       others.add(address + " has no data drive");
+      lacks_drive = true;
     } else if (member->draining) {
       others.add(address + (state.is_drained(member->id) ? " is drained" : " is being drained"));
       can_undrain = can_undrain || member->up;
@@ -182,7 +183,8 @@ std::vector<Cause> layout_causes(const State& state, const Pool& pool, Redundanc
                        : storing == 1 ? "only 1 node stores data"
                                       : "only " + std::to_string(storing) + " nodes store data") +
                           in_pool_text(state, pool) + (others.count() > 0 ? " (" + others.text() + ")" : ""),
-                      how_to_add_domain(pool) + (can_undrain ? ", or cancel a drain with `dog node undrain`" : "")});
+                      (lacks_drive ? "add a drive with `dog drive add`, or " : "") + how_to_add_domain(pool) +
+                          (can_undrain ? ", or cancel a drain with `dog node undrain`" : "")});
   else
     causes.back().remedy += ", or " + how_to_add_domain(pool);
   causes.back().text += "; " + zones_needed_text(pool, wanted);

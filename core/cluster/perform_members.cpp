@@ -192,6 +192,7 @@ Result perform(State& state, std::uint64_t index, const Drain& drain) {
   if (drain.on && shortage_without(state, member, drain.with_fewer_copies).domains > 0)
     return {Status::not_enough_nodes};
   member.draining = drain.on;
+  end_reservation(state, drain.id, Reservation::Kind::drain);
   for (auto& [id, pool] : state.pools)
     if (drain.on && drain.with_fewer_copies && is_in_pool(pool, member)) limit_copies_to_domains(state, pool);
   if (member.vnodes > 0 && member.placed) begin_epoch(state, index);

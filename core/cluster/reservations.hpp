@@ -1,4 +1,4 @@
-// Nodes that an operator is about to stop: docs/design/safety.md. From operations_level on.
+// Nodes that an operator is about to stop or drain: docs/design/safety.md. From operations_level on.
 //
 // The log only orders the reservations. The proposer then checks its reservation against the earlier ones.
 #pragma once
@@ -15,11 +15,12 @@ class State;
 struct Reservation {
   // Each includes the ones before it.
   enum class Kind : std::uint8_t {
+    drain,        // the node is about to be drained; ends when that begins
     drive,        // the node is about to drop a drive; ends when it has
     stop,         // ends when the node has restarted
     maintenance,  // also moves its VDIs away, and suspends its grace time and its alerts
   };
-  Kind kind = Kind::drive;
+  Kind kind = Kind::drain;
   std::uint64_t since = 0;     // log index
   std::uint64_t until_ms = 0;  // Clock::uptime_ms
   std::uint64_t ticket = 0;    // of the only Reserve that relies on it; 0: several do

@@ -37,7 +37,9 @@ Result State::apply(std::uint64_t index, const Command& command) {
     recall_needed_members(*this, index);
     lift_barriers(*this);
   }
-  if (was_recovering && epochs.size() == 1) note_event(*this, "recovery has finished");
+  const auto lacks_writes = [](const auto& each) { return each.second.has_share() && !each.second.takes_writes(); };
+  if (was_recovering && epochs.size() == 1 && std::ranges::none_of(members, lacks_writes))
+    note_event(*this, "recovery has finished");
   note_command(*this, command, result.status);
   outcomes.note(command, result);
   return result;

@@ -255,6 +255,11 @@ void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64
   lay_out();
 }
 
+bool Disks::has_place() const {
+  return !is_first_barred_ ||
+         std::ranges::any_of(disks_.all, [](const Disk& disk) { return disk.number != 0 && disk.used; });
+}
+
 std::uint64_t Disks::space_left() const {
   const bool all_emptied = std::ranges::all_of(disks_.all, &Disk::emptying);
   std::uint64_t most = 0;

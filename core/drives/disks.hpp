@@ -66,6 +66,9 @@ class Disks final : public StoreCalls {
   void empty(std::uint8_t number, bool on);
   // Disk 0 counts as full, also when no other is left.
   void bar_first() { is_first_barred_ = true; }
+  bool is_first_barred() const { return is_first_barred_; }
+  // Some disk in use may take objects.
+  bool has_place() const;
   // It is not used any more. Whatever is still there is lost to this node; then it is named by `take_failed`.
   void take_out(Time now, std::uint8_t number, std::string why, StoreEffects& out);
   bool is_empty(std::uint8_t number) const;  // nothing is left there, not even files

@@ -426,7 +426,8 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
       joined.findings.push_back(
           {Severity::warning, "NODE_SILENT",
            "node " + other.text +
-               " does not reply to `dog`: it may have just gone down, and the state of its drives is unknown",
+               " does not reply to `dog`: it may have just gone down, and the state of its drives is unknown. If this "
+               "lasts, open its client port in the firewall",
            other.address});
       continue;
     }

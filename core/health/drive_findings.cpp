@@ -17,9 +17,13 @@ std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node
     text = "node " + address + " does not use drive " + drive.path + ": " + drive.why;
   } else {
     // Without a path the node names the drive by a number.
-    const bool has_path = drive.path.starts_with('/');
-    text = "drive " + drive.path + " of node " + address + " has failed or is missing, and is no longer used" +
-           (has_path ? "; replace it, then run `" + shell_command("dog node md plug", operands) + "`" : "");
+    text = "drive " + drive.path + " of node " + address + " has failed or is missing, and is no longer used";
+    if (drive.path.starts_with("/dev/"))  // a new device has another name
+      text += "; put in a new one, then run `" +
+              shell_command("dog drive replace", std::vector<std::string>{drive.path, "NEW", id_text(node)}) +
+              "` on that machine";
+    else if (drive.path.starts_with('/'))
+      text += "; replace it, then run `" + shell_command("dog node md plug", operands) + "`";
   }
   Finding finding{
       drive.needs_operator ? Severity::warning : Severity::note, refused ? "DISK_REFUSED" : "DISK_FAILED", {}, address};

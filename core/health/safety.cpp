@@ -1,6 +1,7 @@
 #include "core/health/safety.hpp"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 
 #include "core/api/size_text.hpp"
@@ -32,6 +33,22 @@ State with_nodes_down(State state, const Nodes& nodes) {
   return state;
 }
 
+bool precedes(const cluster::Reservation& reservation, const SafetyContext& context) {
+  return reservation.since < context.reserved_before && !SD_BUG(safety_ignores_reservations);
+}
+
+// The state once the drains that others have reserved have begun. Nothing if there is no such drain.
+std::optional<State> with_reserved_drains(const SafetyContext& context, const SafetyQuery& query) {
+  std::optional<State> state;
+  for (const auto& [id, reservation] : context.state.reservations) {
+    if (reservation.kind != Kind::drain || !precedes(reservation, context)) continue;
+    if (query.intent == Intent::drain && std::ranges::count(query.nodes, id) > 0) continue;
+    if (!state) state = context.state;
+    state->apply(state->applied + 1, {0, 0, 0, cluster::Drain{id, true}});
+  }
+  return state;
+}
+
 // What the requests of a VDI meet in one state.
 class Outlook {
  public:
@@ -58,8 +75,8 @@ class Outlook {
 
 class Judge {
  public:
-  Judge(const SafetyContext& context, const SafetyQuery& query)
-      : context_(context), state_(context.state), query_(query), asked_(query.nodes.begin(), query.nodes.end()) {
+  Judge(const SafetyContext& context, const State& state, const SafetyQuery& query)
+      : context_(context), state_(state), query_(query), asked_(query.nodes.begin(), query.nodes.end()) {
     for (const NodeCondition& each : query.conditions) conditions_[each.id] = each;
     for (const auto& [id, member] : state_.members)
       if (!asked_.contains(id)) consider(member);
@@ -77,8 +94,8 @@ class Judge {
  private:
   void consider(const Member& member) {
     const auto reserved = state_.reservations.find(member.id);
-    const bool is_reserved = reserved != state_.reservations.end() &&
-                             reserved->second.since < context_.reserved_before && !SD_BUG(safety_ignores_reservations);
+    const bool is_reserved = reserved != state_.reservations.end() && precedes(reserved->second, context_) &&
+                             reserved->second.kind != Kind::drain;
     const NodeCondition& condition = conditions_[member.id];
     const auto note = [&](const char* why, bool votes) {
       report_.away.push_back(short_node_text(member) + " " + why);
@@ -205,7 +222,8 @@ class Judge {
 }  // namespace safety
 
 SafetyReport judge_safety(const SafetyContext& context, const SafetyQuery& query) {
-  return safety::Judge(context, query).run();
+  const std::optional<cluster::State> drained = safety::with_reserved_drains(context, query);
+  return safety::Judge(context, drained ? *drained : context.state, query).run();
 }
 
 std::string domain_shortage_text(const cluster::State& state, const cluster::Pool& pool) {

@@ -86,7 +86,7 @@ void Node::Impl::on_noted(Time now, Effects& fx) {
   storage.on_noted(fx);
   if (!storage.fatal().empty()) return;
   if (phase == Phase::identity && storage.settled()) open_machines(now, fx);
-  if (storage.use_noted(now)) replica->on_state(now, control.is_member(), replica_fx);
+  if (storage.use_noted(now)) replica->on_state(now, serves_owners(), replica_fx);
 }
 
 void Node::Impl::open_machines(Time now, Effects& fx) {
@@ -183,7 +183,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   peers.check_shard_links(fx);
   control.tell_refusals(now);
   storage.tick(now, fx);
-  if (storage.use_noted(now)) replica->on_state(now, control.is_member(), replica_fx);
+  if (storage.use_noted(now)) replica->on_state(now, serves_owners(), replica_fx);
   if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
   report_storage_loss(now);

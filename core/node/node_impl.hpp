@@ -222,6 +222,7 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
   NodeStatus status_at(Time now) const;
   void report_storage_loss(Time now);
   void report_drives(Time now);
+  bool serves_owners() const;
   bool is_unreached() const;  // see NodeStatus
   std::string trouble_at(Time now) const;
   RecoveryStatus recovery_at(Time now, const ShardCounts& counts) const;

@@ -17,7 +17,7 @@ void Node::Impl::direct_recovery(Time now) {
 
 void Node::Impl::on_recovery_message(Time now, NodeId from, peer::Message& message) {
   if (auto* digest = std::get_if<peer::DigestRequest>(&message)) {
-    replica->on_digest_request(now, from, std::move(*digest), control.is_member(), replica_fx);
+    replica->on_digest_request(now, from, std::move(*digest), serves_owners(), replica_fx);
   } else if (const auto* digested = std::get_if<peer::DigestReply>(&message)) {
     if (coordinator) coordinator->on_digest(now, from, *digested, recovery_fx);
   } else if (const auto* scanned = std::get_if<peer::ScanReply>(&message)) {

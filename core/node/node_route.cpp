@@ -95,7 +95,7 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
   if (control.is_member()) storage.check_marks(now, fx);
   storage.follow_declarations();
   write_log_copies(now);
-  replica->on_state(now, control.is_member(), replica_fx);
+  replica->on_state(now, serves_owners(), replica_fx);
   control.on_state_seen();
 }
 
@@ -130,7 +130,7 @@ void Node::Impl::send_to_own_replica(peer::ObjectRequest&& request) {
 }
 
 void Node::Impl::on_replica_request(NodeId from, peer::ObjectRequest&& request) {
-  if (phase >= Phase::running) replica->on_request(now_, from, std::move(request), control.is_member(), replica_fx);
+  if (phase >= Phase::running) replica->on_request(now_, from, std::move(request), serves_owners(), replica_fx);
 }
 
 bool Node::Impl::carry_requests(Time now) {
@@ -192,7 +192,7 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
     router.outbox.send(shard, std::move(order));
   }
   store->orders().clear();
-  if (workers.any()) workers.publish_rules(*replica, phase >= Phase::running && control.is_member(), replica_fx.fences);
+  if (workers.any()) workers.publish_rules(*replica, phase >= Phase::running && serves_owners(), replica_fx.fences);
   replica_fx.fences.clear();
   if (!peers.fatal().empty()) fail(peers.fatal(), fx);
   if (control.raft().corrupt()) fail("the cluster log cannot be used: " + control.raft().reason(), fx);

@@ -164,12 +164,21 @@ void Node::Impl::report_storage_loss(Time now) {
 // The loss of the last drive is in the log first: peering must not take this node for a witness of its old epochs.
 void Node::Impl::report_drives(Time now) {
   const cluster::State& cluster = control.state();
-  if (!control.is_member() || cluster.level < operations_level || now < due.drives_report) return;
+  if (phase != Phase::running || !control.is_member() || cluster.level < operations_level || now < due.drives_report)
+    return;
   const cluster::Member& self = *cluster.member(identity.id());
-  const bool has_none = storage.lacks_drives();
+  const bool has_none = !store->has_place();
   if (has_none == self.lacks_drives || (has_none && (!has_successors(cluster, self) || storage.owes_loss()))) return;
   due.drives_report = now + milliseconds(500);
   control.propose_untracked(now, cluster::ReportDrives{self.id, self.incarnation, has_none});
+}
+
+// A node without a data drive has no space, for which owners would fail writes. So their requests wait until the other
+// nodes have taken its share.
+bool Node::Impl::serves_owners() const {
+  if (!control.is_member() || store->has_place()) return control.is_member();
+  const cluster::Member& self = *control.state().member(identity.id());
+  return !self.has_share() || !has_successors(control.state(), self);
 }
 
 NodeMetrics Node::Impl::metrics_at(Time now) {

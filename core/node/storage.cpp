@@ -82,7 +82,7 @@ Disks& Storage::open(Time now, Effects& fx) {
               options_.directory, spaces_[0].extents);
   store_->set_lost_writes(identity_.lost_writes());
   store_->empty(0, options_.disks_only || identity_.first_is_emptied());
-  if (options_.disks_only) store_->bar_first();
+  follow_level();
   use_further_disks(now);
   if (further_.misses_some()) {
     store_->miss(0);
@@ -327,7 +327,13 @@ void Storage::watch_space(std::span<const Disks::Info> disks, Effects& fx) {
   keep_free_ = kept_for_guests(roomiest.total, options_.reserve_bytes);
 }
 
+// Below operations_level a node cannot pass its share on, so its data directory is the last resort.
+void Storage::follow_level() {
+  if (options_.disks_only && options_.vnodes > 0 && identity_.level() >= operations_level) store_->bar_first();
+}
+
 void Storage::tick(Time now, Effects& fx) {
+  follow_level();
   const std::vector<Disks::Info> disks = store_->infos();
   watch_space(disks, fx);
   tick_salvage(now, fx);
@@ -398,7 +404,7 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
 
 bool Storage::lacks_drives() const {
   const auto counts = [](const FurtherDisks::Entry& drive) { return drive.state < FurtherDisks::State::refused; };
-  return options_.disks_only && options_.vnodes > 0 && store_ && std::ranges::none_of(further_.entries(), counts);
+  return store_ && store_->is_first_barred() && std::ranges::none_of(further_.entries(), counts);
 }
 
 std::string Storage::dismiss(const std::string& name) {
@@ -490,7 +496,7 @@ void Storage::describe(NodeStatus& s) const {
     const std::uint64_t free = is_listed ? listed->free : space.free, total = is_listed ? listed->total : space.total;
     const bool drained = disk ? disk->use != DiskUse::filled
                               : options_.disks_only || (is_listed && listed->state == DiskStatus::State::emptying);
-    if (drained && (has_used || (!disk && options_.disks_only))) {
+    if (drained && (has_used || (!disk && store_ && store_->is_first_barred()))) {
       if (is_listed) to_move += std::min(listed->objects * limits::object_size, total - std::min(total, free));
     } else if (total > 0) {
       s.space_free += free;

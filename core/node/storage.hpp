@@ -101,6 +101,7 @@ class Storage {
   void tick_salvage(Time now, Effects& fx);
   bool can_do_without_a_disk(bool log_applied) const;
   bool note_lost_disks(bool log_applied, Effects& fx);
+  void follow_level();
   void watch_space(std::span<const Disks::Info> disks, Effects& fx);
   [[gnu::cold]] void fail(std::string reason, Effects& fx);
 

@@ -451,6 +451,8 @@ void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
 void DiskDriver::finish(DiskTask* task, int error, std::vector<DiskDone>& done) {
   if (is_shortage(error)) return starve(task, error);
   if (task->op.kind == DiskOp::Kind::remove && error == ENOENT) error = 0;
+  // Linux gives a dead device the size 0, so that every write lies beyond its end.
+  if (error == ENOSPC && task->image && task->image->size() <= task->offset) error = EIO;
   // A change that was in flight while its file was salvaged has gone to the old file.
   const bool changes = task->op.kind != DiskOp::Kind::read && task->op.kind != DiskOp::Kind::sync;
   if ((changes && task->file && task->file->given_up) || (error != 0 && salvage_object(*task, error))) {

@@ -6,8 +6,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
+#include <ctime>
 #include <nlohmann/json.hpp>
+#include <thread>
 
 #include "runtime/node/block_devices.hpp"
 #include "runtime/node/file_cache.hpp"
@@ -59,6 +62,23 @@ std::optional<std::string> locate_drive(const DriveRecord& record, unsigned time
   for (const std::string& device : free_block_devices())
     if (has_label(device, std::min(timeout_s, 2U))) return stable_device_name(device);
   return std::nullopt;
+}
+
+static bool has_just_booted() {
+  constexpr time_t boot_s = 60;
+  timespec uptime{};
+  return ::clock_gettime(CLOCK_BOOTTIME, &uptime) == 0 && uptime.tv_sec < boot_s;
+}
+
+std::optional<std::string> await_drive(const DriveRecord& record, unsigned timeout_s,
+                                       const std::function<void()>& on_wait) {
+  auto found = locate_drive(record, timeout_s);
+  if (!found && has_just_booted()) on_wait();
+  while (!found && has_just_booted()) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(250));
+    found = locate_drive(record, timeout_s);
+  }
+  return found;
 }
 
 }  // namespace sd::runtime

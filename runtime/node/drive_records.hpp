@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,5 +25,10 @@ std::expected<void, std::string> write_drive_records(const std::string& director
 
 // Where the drive is now. A device is found by its label, so nothing is returned if its name has passed to another one.
 std::optional<std::string> locate_drive(const DriveRecord& record, unsigned timeout_s);
+
+// The same. In the first minute after a boot it waits for a device, which udev may not have set up yet: a node that
+// went on without it would have to rebuild its contents. `on_wait` is called once, before it waits.
+std::optional<std::string> await_drive(const DriveRecord& record, unsigned timeout_s,
+                                       const std::function<void()>& on_wait);
 
 }  // namespace sd::runtime

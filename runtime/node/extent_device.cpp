@@ -133,9 +133,10 @@ std::expected<DeviceContents, std::string> contents_of_device(const std::string&
   if (image.size() < min_image_bytes)
     return std::unexpected(fmt::format("{} has {} MiB, and an extent store needs 128 MiB", path, image.size() >> 20));
   const auto has_store = examine_device(image, Occasion::restart);
-  return DeviceContents{image.size(), !has_store   ? has_store.error()
-                                      : *has_store ? path + " holds the store of a node"
-                                                   : ""};
+  return DeviceContents{
+      image.size(), !has_store   ? has_store.error()
+                    : *has_store ? path + " holds the store of a node, whose data can be recovered (docs/disasters.md)"
+                                 : ""};
 }
 
 std::expected<std::shared_ptr<const secure::DataKey>, std::string> open_device_key(const ExtentImage& image,

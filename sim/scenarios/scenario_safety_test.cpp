@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <vector>
 
 #include "core/base/random.hpp"
 #include "core/compat/report.hpp"
@@ -118,6 +119,27 @@ TEST(SafeStops, KeepTheMinimumForWrites) {
 
 TEST(SafeStops, KeepEnoughStrips) { EXPECT_EQ(stop_at_random({.nodes = 6, .copies = 3, .data_strips = 2}, 0, 2), ""); }
 
+// Each node has the space for one more share, but not for two.
+std::string drain_two_at_once() {
+  Scenario s({.nodes = 4, .copies = 1});
+  Admin other(s.world(), s.world().network.add_machine());
+  s.world().second_admin = &other;
+  other.join();
+  const std::array<Admin*, 2> admins{s.world().admin.get(), &other};
+  for (std::uint32_t i = 0; i < 2; ++i) {
+    client::ReserveNodes request = request_for(s.status(i).id, Intent::drain);
+    for (std::uint32_t node = 0; node < 4; ++node)
+      request.query.conditions.push_back({.id = s.status(node).id, .used = 1000, .room = 700});
+    admins.at(i)->order(request, i);
+  }
+  s.until([&] { return admins[0]->done() && admins[1]->done(); });
+  return is_yes(*admins[0]) != is_yes(*admins[1]) ? s.trouble() : "both drains get the same reply";
+}
+
+TEST(SafeDrains, DoNotCountOnTheSameFreeSpace) {
+  expect_only_with_bug(SimBug::safety_ignores_reservations, drain_two_at_once);
+}
+
 TEST(Maintenance, MovesTheOwnerAndTheLeaderAwayAndKeepsTheShareUntilItExpires) {
   Scenario s({.nodes = 4, .follow_delay = NodeOptions{}.follow_delay});
   s.order(client::GraceTime{1000});
@@ -136,6 +158,36 @@ TEST(Maintenance, MovesTheOwnerAndTheLeaderAwayAndKeepsTheShareUntilItExpires) {
     EXPECT_EQ(finding.alert_severity(), client::Severity::note) << finding.text;
   EXPECT_TRUE(s.until([&] { return !s.state(other).member(id)->placed; }, seconds(20)));
   EXPECT_EQ(s.settle(), "");
+}
+
+// The node has no space for them until the others have taken its share.
+TEST(LastDataDrive, FailsNoWriteThatNeedsSpace) {
+  constexpr std::uint32_t objects = 40;
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    Scenario s({.nodes = 3 + static_cast<std::uint32_t>(seed % 2),
+                .disks = 2,
+                .objects = objects,
+                .shards = seed > 4 ? 2U : 1U,
+                .seed = seed,
+                .tune = [](Config& config) { config.disk.capacity = std::uint64_t{4} << 30; }});
+    s.stop({2});
+    s.machine(2).set_disks_only(true);
+    s.start({2});
+    ASSERT_TRUE(s.until([&] { return s.redundant(); }));
+    ASSERT_TRUE(s.write_all(0, objects / 2));
+    std::vector<Scenario::Asked> writes;
+    for (std::uint32_t index = 0; index < objects; ++index) {
+      if (index == 2) s.machine(2).disconnect_drive(1);
+      writes.push_back(s.ask(OpClass::write, 0, index * 7 % objects * Scenario::object + 64, 8));
+      s.run(milliseconds(2 * seed));
+    }
+    for (const Scenario::Asked& write : writes) ASSERT_EQ(s.wait(write, seconds(5)), Answer::ok) << seed;
+    EXPECT_TRUE(s.until([&] { return s.state(0).member(s.status(2).id)->lacks_drives; })) << seed;
+    EXPECT_TRUE(s.read_all(0));
+    for (const FileId file : s.disk(2).files())
+      EXPECT_FALSE(file.disk == 0 && file.kind == FileKind::object && Oid{file.id}.is_data()) << seed;
+    EXPECT_EQ(s.trouble(), "") << seed;
+  }
 }
 
 TEST(Shrinking, GoesFromFiveNodesToOne) {

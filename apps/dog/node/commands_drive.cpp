@@ -34,6 +34,7 @@ void list(const Options& options, Client& client, const std::string& name) {
       if (is_data_directory && drive.state == DiskState::emptying && drive.objects == 0) continue;
       json& one = out.emplace_back(drive_json(drive));
       one["serial"] = text_or_null(drive.serial);
+      one["store"] = text_or_null(drive.store);
       one["node"] = node.address;
       one["node_name"] = client.names().as_json(node.id);
       Table::Cell state = drive_state_cell(drive.state);

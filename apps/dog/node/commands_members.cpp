@@ -49,7 +49,8 @@ std::string domain_short_without(Client& client, const std::vector<client::PoolE
 // Returns whether the drain must leave fewer copies. Without `force`, the node itself refuses that, as it does a drain
 // without a majority.
 bool check_drain(const Options& options, Client& client, const client::NodeEntry& node, bool force) {
-  auto report = ask_safety(options, client, {client::Intent::drain, {node.id}});
+  constexpr std::uint32_t reserve_s = 15;
+  auto report = ask_safety(options, client, {client::Intent::drain, {node.id}, reserve_s, force});
   if (!report) return false;
   std::erase_if(report->risks, [](const client::Risk& risk) { return risk.kind == "unknown"; });
   const bool lacks_domains = std::erase_if(report->risks, [](const auto& risk) { return risk.kind == "domains"; }) > 0;

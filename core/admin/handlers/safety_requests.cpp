@@ -65,12 +65,12 @@ void SafetyRequests::on(ReserveNodes& request) {
   using namespace safety_requests;
   const SafetyQuery& query = request.query;
   if (!names_members(call_, query.nodes)) return;
-  if (query.intent == Intent::drain || request.span_s == 0 || request.span_s > cluster::max_duration_s)
-    return call_.unsupported("this reservation");
+  if (request.span_s == 0 || request.span_s > cluster::max_duration_s) return call_.unsupported("this reservation");
   const cluster::State& state = call_.backend.state();
   if (query.intent == Intent::maintain && call_.refuses(cluster::level_objection(state, operations_level))) return;
-  constexpr std::array kinds{Kind::drive, Kind::stop, Kind::maintenance};
-  constexpr std::array verbs{"prepare to drop a drive of ", "prepare to stop ", "begin maintenance of "};
+  constexpr std::array kinds{Kind::drive, Kind::stop, Kind::maintenance, Kind::drain};
+  constexpr std::array verbs{"prepare to drop a drive of ", "prepare to stop ", "begin maintenance of ",
+                             "prepare to drain "};
   const auto intent = static_cast<std::size_t>(query.intent);
   const std::string what = verbs.at(intent) + names_of(call_, query.nodes) + (request.force ? ", forced" : "");
   const SafetyReport first = judge(call_, query);
