@@ -198,6 +198,7 @@ std::expected<void, std::string> Services::add_http(LoopOptions& loop) {
     return std::unexpected("--http-anonymous cannot be used on a node that requires authentication; remove the option");
   http.access_log = options_.http_log;
   if (auto ok = add_http_tls(loop.node.security, http); !ok) return ok;
+  metrics_.s3 = http.meter;
   add_server(loop, http, http_);
   return {};
 }
@@ -213,6 +214,7 @@ std::expected<void, std::string> Services::add_nfs(LoopOptions& loop) {
   nfs.address = {loop.node.address.address, options_.nfs_port};
   nfs.client = own_client_port(loop);
   nfs.gateways = {internal_socket(loop)};
+  metrics_.nfs = nfs.meter;
   add_server(loop, nfs, nfs_);
   return {};
 }

@@ -16,9 +16,12 @@ struct Latencies {
   std::array<std::uint64_t, bounded + 1> counts{};  // the last one has what took longer than any bound
   std::uint64_t sum_us = 0;
 
-  void add(std::uint64_t us) {
+  static std::size_t bucket_of(std::uint64_t us) {
     const std::size_t bits = us <= bound_us(0) ? 0 : static_cast<std::size_t>(std::bit_width((us - 1) / bound_us(0)));
-    ++counts[std::min(bits, bounded)];
+    return std::min(bits, bounded);
+  }
+  void add(std::uint64_t us) {
+    ++counts[bucket_of(us)];
     sum_us += us;
   }
   Latencies& operator+=(const Latencies& other) {

@@ -1,10 +1,14 @@
-# Alerts for Prometheus. `job` must be the name of the job that scrapes the nodes. The rules for pools need
-# the metrics of shepherd.
+# Alerts for Prometheus. `job` must be the name of the job that scrapes the nodes. The rules for pools and
+# maintenance need the metrics of shepherd.
 groups:
   - name: sheepdog
     rules:
       - alert: SheepdogNodeSilent
-        expr: up{job="sheepdog"} == 0
+        # A node in maintenance is recognised if its target has the IP address that `dog node list` shows.
+        expr: >-
+          label_replace(up{job="sheepdog"} == 0, "host", "$1", "instance", "(.*):[0-9]+")
+          unless on (host)
+          label_replace(sheepdog_cluster_node_maintenance_seconds > 0, "host", "$1", "node", "(.*):[0-9]+")
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -37,7 +41,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Node {{ $labels.subject }} has a failed, missing or refused data drive'
-          description: '`dog cluster check` names the drive. Replace it, or dismiss it with `dog node md dismiss`.'
+          description: '`dog cluster check` names the drive. Run `dog drive replace`, or `dog drive remove`.'
       - alert: SheepdogMirrorLags
         expr: min by (job, mirror) (sheepdog_mirror_lag_seconds) > max by (job, mirror) (sheepdog_mirror_max_lag_seconds)
         for: 1m

@@ -263,6 +263,8 @@ json ClusterStory::overview() const {
                         {"node", finding.node},
                         {"pool", finding.subject.pool()},
                         {"text", finding.text},
+                        {"muted", finding.is_muted},
+                        {"in_maintenance", finding.in_maintenance},
                         {"since", past_.open.at(key_of(finding)).since_ms}});
   for (const Look::Node& node : look_.nodes) {
     const client::NodeEntry& entry = node.entry;
@@ -389,6 +391,15 @@ std::span<const Metric<Look>> cluster_metrics() {
          if (const auto& summary = l.findings.summary; summary && summary->tolerated_failures)
            s.add(unsigned{*summary->tolerated_failures});
        }},
+      {"sheepdog_cluster_impaired_vdis", gauge, "VDIs whose requests or writes wait, or that lack copies",
+       [](const Look& l, Samples& s) {
+         if (!l.findings.summary) return;
+         s.add(l.findings.summary->waiting, {{"kind", "waiting"}});
+         s.add(l.findings.summary->writes_wait, {{"kind", "below_min_copies"}});
+         s.add(l.findings.summary->degraded, {{"kind", "degraded"}});
+       }},
+      {"sheepdog_cluster_mutes", gauge, "Mutes of findings that have not expired",
+       [](const Look& l, Samples& s) { s.add(l.findings.mutes.size()); }},
       {"sheepdog_cluster_space_bytes", gauge, "Total drive capacity",
        [](const Look& l, Samples& s) { s.add(space_of(l).size); }},
       {"sheepdog_cluster_space_free_bytes", gauge, "Total free space",

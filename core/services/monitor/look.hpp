@@ -63,6 +63,8 @@ struct Look : Inventory {
   client::CheckReport findings;
   std::vector<client::MirrorEntry> mirrors;
   std::vector<client::ScheduleEntry> schedules;
+  std::vector<client::EventEntry> events;  // the latest of `dog events`
+  client::TrashPage trash;                 // the first page
 
   const Node* find_node(std::uint64_t id) const;  // null if there is none
   // Connections, by the name of their VDI.

@@ -18,6 +18,23 @@ std::string_view severity_text(client::Severity severity) {
   return severity == client::Severity::error ? "error" : severity == client::Severity::warning ? "warning" : "note";
 }
 
+template <ServiceCounts M::* Service>
+void add_latencies(const M& m, S& s) {
+  for (const auto& each : (m.*Service).operations) s.add(each.latencies, {{"op", each.name}});
+}
+
+template <ServiceCounts M::* Service>
+void add_errors(const M& m, S& s) {
+  for (const auto& each : (m.*Service).operations) s.add(each.errors, {{"op", each.name}});
+}
+
+template <ServiceCounts M::* Service>
+void add_bytes(const M& m, S& s) {
+  if ((m.*Service).operations.empty()) return;
+  s.add((m.*Service).bytes_received, {{"direction", "received"}});
+  s.add((m.*Service).bytes_sent, {{"direction", "sent"}});
+}
+
 constexpr Metric<NodeMeasured> table[] = {
     // --- The node
     {"sheepdog_node_info", gauge, "1; labels identify the node",
@@ -226,6 +243,15 @@ constexpr Metric<NodeMeasured> table[] = {
      [](const M& m, S& s) { s.add(m.node.datagrams.lost); }},
     {"sheepdog_datagrams_dropped_total", counter, "Damaged or unknown datagrams dropped",
      [](const M& m, S& s) { s.add(m.node.datagrams.dropped); }},
+
+    // --- S3, Swift and NFS
+    {"sheepdog_s3_request_seconds", histogram, "S3 and Swift request latency", add_latencies<&M::s3>},
+    {"sheepdog_s3_errors_total", counter, "S3 and Swift replies with a status of 500 or more", add_errors<&M::s3>},
+    {"sheepdog_s3_bytes_total", counter, "Bytes in S3 and Swift bodies", add_bytes<&M::s3>},
+    {"sheepdog_nfs_request_seconds", histogram, "NFS call latency", add_latencies<&M::nfs>},
+    {"sheepdog_nfs_errors_total", counter, "NFS calls that met an I/O error, a lack of space or a delay",
+     add_errors<&M::nfs>},
+    {"sheepdog_nfs_bytes_total", counter, "Bytes in NFS calls and replies", add_bytes<&M::nfs>},
 
     // --- The process
     {"sheepdog_payload_bytes", gauge, "Memory for data in flight",

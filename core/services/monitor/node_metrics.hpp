@@ -2,6 +2,7 @@
 #pragma once
 #include <cstdint>
 
+#include "core/base/service_counts.hpp"
 #include "core/node/metrics.hpp"
 #include "core/services/monitor/exposition.hpp"
 
@@ -16,6 +17,7 @@ struct ProcessMetrics {
 struct NodeMeasured {
   NodeMetrics node;
   ProcessMetrics process;
+  ServiceCounts s3 = {}, nfs = {};
 };
 
 std::span<const Metric<NodeMeasured>> node_metrics();

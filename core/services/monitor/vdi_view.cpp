@@ -179,6 +179,13 @@ json mirrors_of(const Look& look, const VdiEntry& vdi) {
   return status_rows(mirrors);
 }
 
+json schedules_of(const Look& look, const VdiEntry& vdi) {
+  std::vector<client::ScheduleEntry> schedules;
+  for (const client::ScheduleEntry& schedule : look.schedules)
+    if (schedule.settings.vdi == vdi.name) schedules.push_back(schedule);
+  return status_rows(schedules);
+}
+
 }  // namespace
 
 json vdis_view(const ClusterStory& story, const VdiQuery& query) {
@@ -237,7 +244,8 @@ json vdi_view(const ClusterStory& story, std::string_view name) {
               {"connections", connection_rows(look, vdi)},
               {"silent_nodes", std::ranges::count_if(look.nodes, &Look::Node::is_silent)},
               {"tree", family_rows(look, name)},
-              {"mirrors", mirrors_of(look, vdi)}});
+              {"mirrors", mirrors_of(look, vdi)},
+              {"schedules", schedules_of(look, vdi)}});
   return out;
 }
 

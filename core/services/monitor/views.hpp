@@ -21,6 +21,7 @@ struct VdiQuery {
 
 // `age_ms`: since the last look arrived.
 nlohmann::ordered_json status_view(const Look& look, std::int64_t age_ms, std::int64_t interval_ms);
+nlohmann::ordered_json operations_view(const Look& look);
 nlohmann::ordered_json nodes_view(const ClusterStory& story);
 nlohmann::ordered_json pools_view(const Look& look);  // null: unknown
 nlohmann::ordered_json vdis_view(const ClusterStory& story, const VdiQuery& query);

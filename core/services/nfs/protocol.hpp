@@ -1,5 +1,6 @@
 // NFS version 3 (RFC 1813): the numbers and values that travel, and bounds of our own.
 #pragma once
+#include <array>
 #include <compare>
 #include <cstdint>
 #include <optional>
@@ -43,6 +44,10 @@ enum class Procedure : std::uint32_t {
   pathconf,
   commit,
 };
+inline constexpr std::array<std::string_view, 22> procedure_names{
+    "null",    "getattr",     "setattr", "lookup", "access",   "readlink", "read",   "write",
+    "create",  "mkdir",       "symlink", "mknod",  "remove",   "rmdir",    "rename", "link",
+    "readdir", "readdirplus", "fsstat",  "fsinfo", "pathconf", "commit"};
 
 // nfsstat3.
 enum class Error : std::uint32_t {

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "runtime/services/driver/service_thread.hpp"
 #include "runtime/services/gateway/gateway.hpp"
 
@@ -55,8 +57,13 @@ void ObjectServer::Impl::handle(Exchange& exchange) {
   const Time begin = now();
   const Request& request = exchange.request;
   request.path == admin_path ? ServiceThread::handle(exchange) : gateway.handle(exchange);
-  // A relayed request is logged by the node that serves it.
-  if (!access_log || exchange.status() == 0 || request.peer == services::node_peer) return;
+  // A relayed request is counted and logged by the node that serves it.
+  if (exchange.status() == 0 || request.peer == services::node_peer) return;
+  const auto* method = std::find(metered_methods.begin(), metered_methods.end() - 1, request.method);
+  if (request.path != admin_path)
+    options.meter->add({static_cast<std::size_t>(method - metered_methods.begin()), now() - begin,
+                        exchange.status() >= 500, exchange.received(), exchange.sent()});
+  if (!access_log) return;
   access_log->debug(fmt::format("{} {} {}{}{} {} {} {:.1f} ms", request.peer, request.method, request.path,
                                 request.query.empty() ? "" : "?", request.query, exchange.status(), exchange.sent(),
                                 static_cast<double>(now() - begin) / 1e6));

@@ -1,5 +1,6 @@
 // Object storage on one node: S3 and Swift over HTTP, on a thread of its own beside the node's loop.
 #pragma once
+#include <array>
 #include <expected>
 #include <memory>
 #include <optional>
@@ -9,9 +10,12 @@
 #include "core/base/ids.hpp"
 #include "runtime/node/inspector.hpp"
 #include "runtime/os/log.hpp"
+#include "runtime/os/request_meter.hpp"
 #include "runtime/services/s3/s3.hpp"
 
 namespace sd::http {
+
+inline constexpr std::array<std::string_view, 6> metered_methods{"GET", "HEAD", "PUT", "POST", "DELETE", "other"};
 
 struct ObjectServerOptions {
   Endpoint listen{};                    // HTTP
@@ -25,6 +29,8 @@ struct ObjectServerOptions {
   std::string certificate_file{}, key_file{};         // for clients with TLS; they are looked at again and again ...
   std::shared_ptr<const secure::Keys> certificate{};  // ... and what was in them; null: clients get no TLS
   bool plain_clients = true;                          // they need no TLS, unless the cluster is secure
+  // Counts a request at the node that serves it.
+  std::shared_ptr<runtime::RequestMeter> meter = std::make_shared<runtime::RequestMeter>(metered_methods);
 };
 
 class ObjectServer {

@@ -74,10 +74,12 @@ class Exchange : public services::Fiber {
 
   int status() const { return status_; }  // 0: not answered yet
   std::uint64_t sent() const { return sent_; }
+  std::uint64_t received() const { return received_; }
 
  protected:
   int status_ = 0;
-  std::uint64_t sent_ = 0;  // bytes of the answer's body
+  std::uint64_t sent_ = 0;      // bytes of the answer's body
+  std::uint64_t received_ = 0;  // bytes of the request's body
 };
 
 std::string_view reason_of(int status);

@@ -72,7 +72,9 @@ class FiberExchange final : public Exchange {
     if (ended_ || to.empty()) return 0;
     if (std::exchange(awaits_go_ahead_, false) && connection_.buffered().empty())
       write(asio::buffer(std::string_view("HTTP/1.1 100 Continue\r\n\r\n")));
-    return request.chunked ? read_chunked(to) : read_plain(to);
+    const std::size_t count = request.chunked ? read_chunked(to) : read_plain(to);
+    received_ += count;
+    return count;
   }
 
   void begin(int status, const Headers& headers, std::optional<std::uint64_t> length, std::string_view first) override {

@@ -136,6 +136,7 @@ std::optional<nlohmann::ordered_json> ClusterServer::api_reply(const http::Reque
   if (path == "/api/overview") return story_.overview();
   if (path == "/api/history") return story_.history();
   if (path == "/api/disks") return story_.disks(std::string(query.get("search")), first);
+  if (path == "/api/operations") return operations_view(story_.last());
   if (path == "/api/nodes") return nodes_view(story_);
   if (path == "/api/node") return node_view(story_, query.get("id"));
   if (path == "/api/pools") return pools_view(story_.last());

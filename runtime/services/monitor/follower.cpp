@@ -304,6 +304,14 @@ void Follower::ask_for_protection(Look& look, const std::string& asked) {
     if (page->next <= request.first) break;
     request.first = page->next;
   }
+  look.trash = ask<client::TrashPage>(asked, client::TrashList{}).value_or(client::TrashPage{});
+}
+
+void Follower::ask_for_events(Look& look, const std::string& asked) {
+  constexpr std::uint32_t most = 200;
+  if (look.cluster.leader == 0 || !look.findings.summary) return;  // an older release has neither
+  if (auto report = ask<client::EventReport>(asked, client::EventList{0, most}))
+    look.events = std::move(report->events);
 }
 
 // Adds the KEYS findings that no storage node reports: those of witnesses and of the monitor itself.
@@ -343,6 +351,7 @@ Look Follower::look() {
     ask_for_health(look, asked);
     ask_for_pools(look, asked, std::move(only_pool));
     ask_for_protection(look, asked);
+    ask_for_events(look, asked);
   } else {
     look.trouble = "no node replies: " + problem_;
   }

@@ -65,6 +65,7 @@ class Follower {
   void ask_for_space(const Look& look, const client::VdiTreePage& tree);
   void ask_for_health(Look& look, const std::string& asked);
   void ask_for_protection(Look& look, const std::string& asked);
+  void ask_for_events(Look& look, const std::string& asked);
   void check_certificates(Look& look);
 
   std::atomic<bool> ended_ = false;

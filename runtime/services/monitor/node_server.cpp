@@ -49,9 +49,11 @@ void NodeServer::handle(http::Exchange& exchange) {
     return respond_text(exchange, 404, plain_text, "Not found. This port serves /metrics and /healthz.\n");
   auto node = ask(exchange);
   if (!node) return respond_text(exchange, 503, plain_text, "The node does not respond; a drive may be hanging.\n");
-  if (metrics)
-    return respond_text(exchange, 200, exposition_type,
-                        exposition(node_metrics(), NodeMeasured{std::move(*node), own_process()}));
+  if (metrics) {
+    const NodeMeasured measured{std::move(*node), own_process(), s3 ? s3->counts() : ServiceCounts{},
+                                nfs ? nfs->counts() : ServiceCounts{}};
+    return respond_text(exchange, 200, exposition_type, exposition(node_metrics(), measured));
+  }
   const std::string& trouble = node->status.trouble;
   respond_text(exchange, trouble.empty() ? 200 : 503, plain_text, (trouble.empty() ? "ok" : trouble) + "\n");
 }

@@ -9,7 +9,8 @@ struct Server::Impl {
   Impl(const ServerOptions& options, const runtime::Log& log, const runtime::Inspector& node)
       : thread(service_kind(options.listen.port), {options.address, options.client, options.gateways}, log, node),
         router(thread.host(), [this] { return !thread.tls_policy().plain_nodes; }),
-        discovery(thread, options.listen, options.mount) {}
+        discovery(thread, options.listen, options.mount),
+        meter(options.meter) {}
 
   void serve(services::Connection& connection, const services::Yield& yield) {
     constexpr std::string_view admin_method = "POST";  // as a record mark, it would announce over 1 GB
@@ -25,7 +26,8 @@ struct Server::Impl {
   services::ServiceThread thread;
   Router router;
   Discovery discovery;
-  Session::Shared shared{thread, router, discovery};
+  std::shared_ptr<runtime::RequestMeter> meter;
+  Session::Shared shared{thread, router, discovery, *meter};
 };
 
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -10,8 +10,10 @@
 #include <vector>
 
 #include "core/base/ids.hpp"
+#include "core/services/nfs/protocol.hpp"
 #include "runtime/node/inspector.hpp"
 #include "runtime/os/log.hpp"
+#include "runtime/os/request_meter.hpp"
 
 namespace sd::nfs {
 
@@ -21,6 +23,7 @@ struct ServerOptions {
   Endpoint address;                   // where those reach this server
   std::vector<std::string> gateways;  // serve NBD, as runtime::parse_gateway has them; this node first
   Endpoint client;                    // this node's client port
+  std::shared_ptr<runtime::RequestMeter> meter = std::make_shared<runtime::RequestMeter>(procedure_names);
 };
 
 class Server {

@@ -107,12 +107,15 @@ void Session::start_call(Message message, std::optional<CatalogId> catalog, Lane
   connection_.idle = false;
   start([this, catalog, &lane, own = std::move(message)](const Yield& yield) {
     services::AsioFiber fiber(yield);
-    if (!relayed() && record_secret_.empty()) {
+    const Time began = thread_.now();
+    const bool is_from_client = !relayed() && record_secret_.empty();
+    if (is_from_client) {
       if (!std::exchange(announced_, true)) shared_.discovery.on_client(client_);
       // Linux sends FSINFO while it mounts, after it has registered its own lock manager.
       if (own.is(Procedure::fsinfo)) shared_.discovery.refresh(fiber);
     }
     const auto reply = shared_.router.answer(fiber, *this, own, catalog);
+    if (is_from_client) count_call(shared_.meter, own, reply, thread_.now() - began);
     reply ? records_.send(reply->head, reply->data) : close();
     --shared_.calls;
     shared_.bytes -= own.record.size();

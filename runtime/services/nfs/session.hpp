@@ -3,6 +3,7 @@
 #pragma once
 #include <boost/asio/steady_timer.hpp>
 
+#include "runtime/services/nfs/call_meter.hpp"
 #include "runtime/services/nfs/discovery.hpp"
 #include "runtime/services/nfs/router.hpp"
 #include "runtime/services/nfs/upstream.hpp"
@@ -15,6 +16,7 @@ class Session final : public Peer {
     services::ServiceThread& thread;
     Router& router;
     Discovery& discovery;
+    runtime::RequestMeter& meter;
     std::size_t calls = 0, upstreams = 0;
     std::size_t bytes = 0;  // of calls in flight and queued replies
     bool is_overloaded() const;

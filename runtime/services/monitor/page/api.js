@@ -9,6 +9,7 @@ import {queryText} from './route.js';
 /**
  * @typedef {object} Status
  * @property {number} time Of the last poll; 0 before the first.
+ * @property {?string} effect On guests, in the words of `dog status`.
  * @property {boolean} overdue The next poll should have finished long ago.
  * @property {number} interval_ms
  * @property {boolean} reachable
@@ -17,8 +18,13 @@ import {queryText} from './route.js';
  * @property {number} warnings
  */
 
-/** @typedef {{severity: Tone, code: string, node: string, pool: string, text: string, since: number}} Finding */
 /**
+ * @typedef {{severity: Tone, code: string, node: string, pool: string, text: string, since: number, muted: boolean,
+ *   in_maintenance: boolean}} Finding
+ * @typedef {{index: number, time: ?number, actor: string, text: string, refusal: string}} ClusterEvent
+ * @typedef {{code: string, node: string, subject: string, seconds_left: number}} Mute
+ * @typedef {{id: number, name: string, deleted: boolean, size: number, seconds_left: number}} TrashRow
+ * @typedef {{events: ClusterEvent[], mutes: Mute[], trash: TrashRow[], trash_has_more: boolean}} Operations
  * @typedef {{under_way: boolean, enabled: boolean, done: number, all: number, rate: number,
  *   seconds_left: ?number}} Recovery
  * @typedef {{name: string, role: string, state: string, vdis: number, remote: string, snapshot_time: ?number,
@@ -118,12 +124,12 @@ import {queryText} from './route.js';
  *   used_by_deleted: number, used_estimated: boolean, cause: string, holder: string, locked: boolean,
  *   fenced: string[], created: ?number, protected: boolean, read_only: boolean, internal: boolean,
  *   connections: Client[], silent_nodes: number, tree: Rows<TreeRow>,
- *   shared_pool: string, mirrors: Rows<Mirror>}} VdiDetails
+ *   shared_pool: string, mirrors: Rows<Mirror>, schedules: Rows<Schedule>}} VdiDetails
  */
 
 /**
  * @typedef {{status: Status, overview: Overview, history: History, nodes: NodeRow[], node: ?NodeDetails,
- *   pools: ?PoolRow[], pool: ?PoolDetails, vdis: VdiList, vdi: ?VdiDetails}} Routes
+ *   pools: ?PoolRow[], pool: ?PoolDetails, vdis: VdiList, vdi: ?VdiDetails, operations: Operations}} Routes
  */
 
 const timeoutMs = 10000;

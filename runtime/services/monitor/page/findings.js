@@ -32,7 +32,7 @@ function firstCommand({code}, node) {
   if (match) return dog(match[1]);
   if (code === 'BLOCKS_LOST') return dog('cluster check', [], ['--repair']);
   if (!node || !node.replies || !/^(DISK_|NODE_|LINK_|NOT_SERVING)/.test(code)) return null;
-  return dog(code.startsWith('DISK_') ? 'node md info' : 'node info', [node.argument]);
+  return dog(code.startsWith('DISK_') ? 'drive list' : 'node info', [node.argument]);
 }
 
 /**
@@ -45,7 +45,7 @@ function prose(text) {
 }
 
 /** @template T @param {T[]} items @param {(item: T) => Element} show */
-function foldedList(items, show) {
+export function foldedList(items, show) {
   const rest = items.slice(shownAtFirst, shownAtMost);
   return [
     html('ul', {class: 'rows'}, items.slice(0, shownAtFirst).map(show)),
@@ -63,6 +63,8 @@ export function findingsCard(findings, nodes, now) {
     return html('li', {'data-key': `${finding.code} ${finding.node} ${finding.pool}`},
       html('div', {}, state(finding.severity, finding.code),
         aside(`${finding.severity}, first seen ${age((now - finding.since) / 1000)} ago`),
+        finding.muted && aside('muted'),
+        finding.in_maintenance && aside('explained by maintenance'),
         node ? nodeLink(node) : null),
       html('div', {}, prose(finding.text), node && finding.code === 'NODE_DOWN' ? graceLeft(node) : null,
         firstCommand(finding, node)));

@@ -4,6 +4,7 @@ import {chart, periodOf} from './chart.js';
 import {html} from './dom.js';
 import {eventsCard, findingsCard} from './findings.js';
 import {age, counted, latency, percent, rate, size} from './format.js';
+import {changesCard, mutesCard} from './operations.js';
 import {mirrorsCard, schedulesCard} from './protection.js';
 import {poolTable} from './view_pools.js';
 import {vdiExcerpt} from './view_vdis.js';
@@ -83,12 +84,12 @@ const charts = period => [
 /** @param {import('./route.js').Query} _query @param {Status} status */
 export async function overviewView(_query, status) {
   const degradedQuery = {degraded: '1', all: '1', sort: 'health'}, busiestQuery = {sort: '-iops', all: '1'};
-  const [overview, history, nodes, pools, degraded, busiest] = await Promise.all([
-    get('overview'), get('history'), get('nodes'), get('pools'),
+  const [overview, history, nodes, pools, operations, degraded, busiest] = await Promise.all([
+    get('overview'), get('history'), get('nodes'), get('pools'), get('operations'),
     get('vdis', {...degradedQuery, count: '5'}), get('vdis', {...busiestQuery, count: '5'})]);
   busiest.rows = busiest.rows.filter(vdi => vdi.io && vdi.io.requests > 0);
   return [
-    heading(verdict(status)),
+    heading(verdict(status), status.effect),
     findingsCard(overview.findings, nodes, overview.time),
     status.reachable && summary(overview, nodes, pools || [], degraded),
     recoveryCard(overview.recovery),
@@ -100,6 +101,8 @@ export async function overviewView(_query, status) {
     busiest.rows.length > 0 && vdiExcerpt('Busiest VDIs', busiest, busiestQuery),
     mirrorsCard(overview.mirrors),
     schedulesCard(overview.schedules),
+    mutesCard(operations),
+    changesCard(operations),
     eventsCard(history),
   ];
 }

@@ -3,7 +3,7 @@ import {get} from './api.js';
 import {ask, commandCard, dog} from './commands.js';
 import {html} from './dom.js';
 import {age, counted, rate, size, time} from './format.js';
-import {mirrorsCard} from './protection.js';
+import {mirrorsCard, schedulesCard} from './protection.js';
 import {table} from './table.js';
 import {freshness, poolNow, redundancyNow} from './view_vdis.js';
 import {
@@ -116,6 +116,7 @@ export async function vdiView({name = ''}) {
     clientsCard(vdi),
     treeCard(vdi),
     mirrorsCard(vdi.mirrors),
+    schedulesCard(vdi.schedules),
     vdiCommands(vdi),
   ];
 }

@@ -3,6 +3,7 @@ import {get} from './api.js';
 import {ask, commandCard, dog} from './commands.js';
 import {html} from './dom.js';
 import {clock, counted, rate, size} from './format.js';
+import {trashCard} from './operations.js';
 import {href} from './route.js';
 import {checkBox, choice, controls, pageSize, pager, searchBox, table} from './table.js';
 import {aside, card, clipped, faint, heading, known, nodeLink, poolLink, remark, state, vdiLink} from './widgets.js';
@@ -58,8 +59,9 @@ export const vdiExcerpt = (title, list, query) => card(title,
 
 /** @param {Query} query */
 export async function vdisView(query) {
-  const [list, pools, node] = await Promise.all([
-    get('vdis', {...query, count: String(pageSize)}), get('pools'), query.node ? get('node', {id: query.node}) : null]);
+  const [list, pools, operations, node] = await Promise.all([
+    get('vdis', {...query, count: String(pageSize)}), get('pools'), get('operations'),
+    query.node ? get('node', {id: query.node}) : null]);
   if (!list.time) return [heading('VDIs', 'Unknown: the list of VDIs could not be read.')];
   return [
     heading('VDIs', `${counted(list.vdis, 'VDI')} and ${counted(list.snapshots, 'snapshot')}. ${freshness(list)}`),
@@ -73,6 +75,7 @@ export async function vdisView(query) {
       !list.health_known && remark('The cluster cannot tell at present which VDIs are degraded.'),
       table('VDIs', list.rows, vdi => vdi.name, vdiColumns, query.sort || 'name'),
       pager(list.first, list.total)),
+    trashCard(operations),
     commandCard({'Create a VDI': dog('vdi create', [ask('NAME'), ask('SIZE')])}),
   ];
 }
