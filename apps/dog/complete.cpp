@@ -9,6 +9,8 @@
 
 #include "apps/dog/cluster/pools.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/node/drives.hpp"
+#include "apps/dog/protection/protection.hpp"
 
 namespace sd::dog {
 
@@ -59,7 +61,17 @@ const CLI::Option* find_option(const CLI::App* command, const std::string& word)
   return nullptr;
 }
 
-Words names_for(const CLI::Option& argument, Client& client) {
+// What has been typed before the word to complete.
+struct Typed {
+  const CLI::App* command = nullptr;
+  Words arguments;
+
+  [[nodiscard]] bool takes_new_drive() const {
+    return command->check_name("add") || command->check_name("plug") || command->check_name("salvage");
+  }
+};
+
+Words names_for(const CLI::Option& argument, const Typed& typed, const Options& options, Client& client) {
   Words names;
   const std::string type = argument.get_type_name(), name = argument.get_name(true);
   if (type.starts_with("NAME"))
@@ -69,6 +81,15 @@ Words names_for(const CLI::Option& argument, Client& client) {
   else if (name == "NODE" || type == "NODE")
     for (const auto& node : cluster_report(client).nodes)
       names.insert(names.end(), {client.names().of(node.id).name, node.address});
+  else if (type.starts_with("SCHEDULE"))
+    for (const auto& schedule : all_entries<client::SchedulePage>(client, client::ScheduleList{}))
+      names.push_back(schedule.settings.name);
+  else if (type.starts_with("TAG") && !typed.arguments.empty())
+    for (const auto& vdi : all_vdis(client, false))
+      names.push_back(vdi.name.starts_with(typed.arguments[0] + "@") ? vdi.name.substr(vdi.name.find('@') + 1) : "");
+  else if ((name == "OLD" && typed.command->check_name("replace")) || (name == "DRIVE" && !typed.takes_new_drive()))
+    for (const DrivesOfNode& node : list_drives(options, client, "", true))
+      for (const auto& drive : node.drives) names.push_back(drive.path);
   std::erase(names, "");
   return names;
 }
@@ -89,19 +110,19 @@ void help(const CLI::App& app, const Words& words) {
 }
 
 // What may stand in place of the last word.
-Words candidates(const CLI::App& app, const Words& words, Client& client) {
+Words candidates(const CLI::App& app, const Words& words, const Options& options, Client& client) {
   const CLI::App* command = &app;
-  std::size_t arguments = 0;
+  Words arguments;
   for (std::size_t i = 0; i + 1 < words.size(); ++i) {
     const std::string& word = words[i];
     if (word.starts_with('-')) {
       const CLI::Option* option = find_option(command, word);
       if (!option || option->get_items_expected_max() == 0) continue;
-      if (++i + 1 == words.size()) return names_for(*option, client);  // its value
-    } else if (const CLI::App* next = find_command(*command, word); next && arguments == 0) {
+      if (++i + 1 == words.size()) return names_for(*option, {command, arguments}, options, client);  // its value
+    } else if (const CLI::App* next = find_command(*command, word); next && arguments.empty()) {
       command = next;
     } else {
-      ++arguments;
+      arguments.push_back(word);
     }
   }
   Words found;
@@ -116,7 +137,8 @@ Words candidates(const CLI::App& app, const Words& words, Client& client) {
   if (!found.empty()) return found;
   std::size_t position = 0;
   for (const CLI::Option* option : command->get_options())
-    if (option->get_positional() && position++ == arguments) return names_for(*option, client);
+    if (option->get_positional() && position++ == arguments.size())
+      return names_for(*option, {command, arguments}, options, client);
   return found;
 }
 
@@ -201,12 +223,12 @@ std::string similar_command(const CLI::App& app, const std::string& word) {
   return best;
 }
 
-void add_documentation_commands(CLI::App& app, const Options&, Client& client) {
+void add_documentation_commands(CLI::App& app, const Options& options, Client& client) {
   auto words = std::make_shared<Words>();
   auto* sub = app.add_subcommand("complete", "List the completions of the last word")->group("");
   sub->add_option("words", *words);
-  sub->callback([&app, &client, words] {
-    for (const std::string& candidate : candidates(app, *words, client)) fmt::print("{}\n", candidate);
+  sub->callback([&app, &options, &client, words] {
+    for (const std::string& candidate : candidates(app, *words, options, client)) fmt::print("{}\n", candidate);
   });
   sub = app.add_subcommand("help", "Show the help of a command")->group("");
   sub->add_option("command", *words);

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <span>
 
 #include "apps/dog/cluster/pools.hpp"
@@ -209,6 +210,20 @@ void set_value_rules(CLI::App& command, sd::options::Settings& settings) {
   for (CLI::App* inner : command.get_subcommands({})) set_value_rules(*inner, settings);
 }
 
+// Whether the command does the same through every node. Scripts use others to test the local node.
+bool suits_any_node(const CLI::App& app) {
+  static const std::set<std::string> commands{
+      "status",          "events",       "cluster check", "cluster mute", "cluster token", "node maintenance",
+      "node ok-to-stop", "node drain",   "drive list",    "vdi list",     "vdi info",      "vdi create",
+      "vdi delete",      "vdi snapshot", "vdi clone",     "vdi resize",   "vdi tree"};
+  std::string words;
+  for (const CLI::App* at = &app; !at->get_subcommands().empty();) {
+    at = at->get_subcommands().front();
+    words += (words.empty() ? "" : " ") + at->get_name();
+  }
+  return commands.contains(words);
+}
+
 // Without an address from the command line, the environment or dog.conf, takes that of the local node.
 void choose_address(const CLI::App& app, const sd::options::Settings& settings, Options& options) {
   const CLI::Option* address = app.get_option("--address");
@@ -220,6 +235,7 @@ void choose_address(const CLI::App& app, const sd::options::Settings& settings, 
   }
   const auto node = node_client::find_local_node(app.count("--port") > 0 ? std::optional(options.port) : std::nullopt);
   options.addresses = fmt::format("{}", fmt::join(node.hosts, ","));
+  if (!node.seeds.empty() && suits_any_node(app)) options.addresses += fmt::format(",{}", fmt::join(node.seeds, ","));
   options.port = node.port;
   options.address_origin = node.origin;
 }

@@ -7,6 +7,7 @@
 #include <charconv>
 #include <expected>
 #include <map>
+#include <ranges>
 
 #include "apps/options/config_file.hpp"
 #include "apps/options/value_rule.hpp"
@@ -63,6 +64,14 @@ std::optional<std::vector<std::string>> hosts_value(const std::string& value) {
   return std::vector<std::string>{address->host};
 }
 
+// Skips what is no address: sheep reports that.
+void add_seeds(const std::vector<std::string>& values, std::vector<std::string>& seeds) {
+  for (const std::string& value : values)
+    for (const auto word : std::views::split(value, ','))
+      if (const auto seed = runtime::split_address(std::string_view(word), LocalNode{}.port))
+        seeds.push_back(host_port_text(seed->host, seed->port));
+}
+
 std::expected<NodeFile, options::ConfigError> read_node_file(const fs::path& path) {
   const auto settings = options::read_config(path);
   if (!settings) return std::unexpected(settings.error());
@@ -82,6 +91,9 @@ std::expected<NodeFile, options::ConfigError> read_node_file(const fs::path& pat
     if (key == "port") valid = take(port_value, file.node.port);
     if (key == "nbdport") valid = take(port_value, file.node.nbd_port);
     if (key == "nbdbind") valid = take(hosts_value, file.node.nbd_hosts);
+    if (key == "clusterkey" && setting.values.size() == 1) file.node.cluster_key = setting.values.front();
+    if (key == "nbdsocket" && setting.values.size() == 1) file.node.nbd_socket = setting.values.front();
+    if (key == "seed") add_seeds(setting.values, file.node.seeds);
     if (!valid)
       return std::unexpected(
           options::ConfigError{setting.line, fmt::format("'{}' is invalid or set twice", setting.name)});
@@ -124,6 +136,10 @@ const NodeFile* choose_file(const std::vector<NodeFile>& files, std::optional<st
 }
 
 }  // namespace
+
+std::string host_port_text(const std::string& host, std::uint16_t port) {
+  return fmt::format("{}:{}", host.contains(':') ? "[" + host + "]" : host, port);
+}
 
 std::vector<fs::path> system_config_directories() {
   std::vector<fs::path> directories;

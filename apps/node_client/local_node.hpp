@@ -12,9 +12,13 @@ struct LocalNode {
   // Addresses of this one node, to be tried in order. A wildcard bind address becomes loopback.
   std::vector<std::string> hosts{"127.0.0.1"}, nbd_hosts{"127.0.0.1"};
   std::uint16_t port = 7000, nbd_port = 10809;
+  std::string cluster_key = {}, nbd_socket = {};  // paths; empty: none
+  std::vector<std::string> seeds = {};            // as HOST:PORT
   // For error messages: where the address came from, and which files were skipped or not chosen.
   std::string origin;
 };
+
+std::string host_port_text(const std::string& host, std::uint16_t port);
 
 // PREFIX/etc/sheepdog for a program in PREFIX/bin, then /etc/sheepdog. They need not exist.
 std::vector<std::filesystem::path> system_config_directories();

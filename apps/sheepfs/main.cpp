@@ -3,7 +3,11 @@
 #include <fmt/format.h>
 #include <fuse3/fuse_lowlevel.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
 #include <string>
 #include <vector>
 
@@ -15,10 +19,14 @@
 
 namespace {
 
+// All connections of the process take their keys from these.
+constexpr const char* key_variable = "SHEEPDOG_CLUSTER_KEY";
+constexpr const char* certificates_variable = "SHEEPDOG_TLS_CERTIFICATES";
+
 struct Arguments {
   std::vector<std::string> places;  // [SOURCE] MOUNTPOINT
   std::vector<std::string> nodes, gateways, mount_options;
-  std::string pool = "default";
+  std::string pool = "default", cluster_key, certificates;
   std::uint16_t port = 7000;
   bool foreground = false, write_back = false;
 };
@@ -26,7 +34,7 @@ struct Arguments {
 void define(sd::options::CommandLine& app, Arguments& a) {
   app.version(sd::version_line("sheepfs"));
   app.footer(
-      "Without an address, sheepfs uses bind-addr, port and nbd-port from /etc/sheepdog/sheep.conf, or else "
+      "Without an address, sheepfs uses the addresses and the key in /etc/sheepdog/sheep.conf, or else "
       "127.0.0.1.\n"
       "Examples:\n"
       "  sheepfs /mnt/sheep                       the cluster of the local node\n"
@@ -41,9 +49,12 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("-p,--port", a.port, "Client port, for addresses without one").show_default().range(1, 65535);
   app.option("--nbd", a.gateways,
              "NBD server for VDI data, HOST[:PORT] or a socket path; repeatable (default: port 10809 of each node)");
+  app.option("--cluster-key", a.cluster_key, "Cluster key file, for authentication; needs a socket for --nbd")
+      .value_name("FILE");
+  app.option("--tls-certificates", a.certificates, "Directory with a client certificate, likewise").value_name("DIR");
   app.option("--pool", a.pool, "Pool for new files, and whose space `df` shows").show_default();
   app.option("-o", a.mount_options,
-             "Mount options, as in fstab: ro, allow_other, nbd=HOST:PORT, pool=POOL, write_back, ...")
+             "Mount options, as in fstab: ro, allow_other, nbd=HOST:PORT, pool=POOL, cluster_key=FILE, write_back")
       .split_at(',');
   app.flag("-f,--foreground", a.foreground, "Stay in the foreground");
   app.flag("--write-back", a.write_back,
@@ -54,6 +65,12 @@ void define(sd::options::CommandLine& app, Arguments& a) {
 int fail(const std::string& text, int code = 1) {
   fmt::print(stderr, "sheepfs: {}\n", text);
   return code;
+}
+
+bool is_reachable(const sd::runtime::Gateway& gateway) {
+  constexpr int timeout_ms = 2000;
+  if (!gateway.socket.empty()) return ::access(gateway.socket.c_str(), W_OK) == 0;
+  return sd::runtime::accepts_connections(gateway.address, timeout_ms);
 }
 
 bool is_source(const std::string& text) { return !text.empty() && text != "none" && text != "sheepfs"; }
@@ -79,20 +96,29 @@ int main(int argc, char** argv) {
       a.gateways.push_back(option.substr(4));
     else if (option.starts_with("pool="))
       a.pool = option.substr(5);
+    else if (option.starts_with("cluster_key="))
+      a.cluster_key = option.substr(option.find('=') + 1);
     else if (option == "write_back")
       a.write_back = true;
     else
       return false;
     return true;
   });
+  if (!a.cluster_key.empty()) ::setenv(key_variable, std::filesystem::absolute(a.cluster_key).c_str(), 1);
+  if (!a.certificates.empty()) ::setenv(certificates_variable, std::filesystem::absolute(a.certificates).c_str(), 1);
   std::string origin;
   if (a.nodes.empty()) {
     const auto local = sd::node_client::find_local_node(app.given("--port") ? std::optional(a.port) : std::nullopt);
     a.nodes = local.hosts;
     a.port = local.port;
+    // With keys, sheepfs can use NBD only on a socket.
+    if (a.gateways.empty() && !local.cluster_key.empty() && ::access(local.nbd_socket.c_str(), W_OK) == 0)
+      a.gateways.push_back(local.nbd_socket);
     if (a.gateways.empty())
       for (const std::string& host : local.nbd_hosts)
-        a.gateways.push_back(fmt::format("{}:{}", host.contains(':') ? "[" + host + "]" : host, local.nbd_port));
+        a.gateways.push_back(sd::node_client::host_port_text(host, local.nbd_port));
+    if (!std::getenv(certificates_variable) && ::access(local.cluster_key.c_str(), R_OK) == 0)
+      ::setenv(key_variable, local.cluster_key.c_str(), 0);
     origin = "\n(" + local.origin + ")";
   }
 
@@ -117,6 +143,11 @@ int main(int argc, char** argv) {
   sd::sheepfs::Cluster cluster(options.nodes);
   if (const auto nodes = cluster.nodes(); !nodes) return fail(cluster.problem() + origin);
   if (a.pool != "default" && !cluster.pool(a.pool)) return fail(cluster.problem());
+  if (std::ranges::none_of(options.gateways, is_reachable))
+    fmt::print(stderr,
+               "sheepfs: warning: no NBD server at {}, so reads and writes of VDIs will wait and fail; start "
+               "sheep with --nbd, or name a server with --nbd\n",
+               to_string(options.gateways.front()));
 
   std::vector<std::string> arguments = {"sheepfs", "-o", "fsname=sheepfs,subtype=sheepfs"};
   for (const std::string& option : a.mount_options) {

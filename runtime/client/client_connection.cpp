@@ -64,6 +64,16 @@ std::string_view service_of(std::string_view greeting) {
 
 }  // namespace
 
+bool accepts_connections(const Endpoint& endpoint, int timeout_ms) {
+  sockaddr_storage address{};
+  const socklen_t size = to_socket_address(endpoint, address);
+  const int fd = ::socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (fd < 0) return false;
+  const int error = connect_within(fd, reinterpret_cast<const sockaddr*>(&address), size, timeout_ms);
+  ::close(fd);
+  return error == 0;
+}
+
 struct ClientConnection::Secured {
   explicit Secured(std::shared_ptr<const secure::Keys> keys)
       : channel(std::move(keys), secure::Channel::Side::client, pool), queue(pool) {}

@@ -23,6 +23,9 @@ struct CallFailure {
   std::optional<client::SdError> error;  // of the node; none: it gave no answer that makes sense
 };
 
+// Whether anything listens on that TCP port. Sends nothing.
+bool accepts_connections(const Endpoint& endpoint, int timeout_ms);
+
 class ClientConnection {
  public:
   // Resolves `host` (a name or an address), connects, and with keys proves who this process is to a node that proves to

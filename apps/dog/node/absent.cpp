@@ -20,6 +20,7 @@ constexpr std::array absent = {
     Absent{"dog vdi create", "-z", "the object size is fixed at 4 MiB"},
     Absent{"dog vdi rename", "--pool", "to change the pool, use: dog vdi move NAME --pool POOL"},
     Absent{"dog vdi", "cache", "nodes have no write-back object cache to flush or delete"},
+    Absent{"dog vdi", "undelete", "see: dog trash list, and dog trash restore"},
     Absent{"dog vdi", "-s", by_name},
     Absent{"dog node", "add", "run `dog cluster token` here, and `dog cluster join` on the new machine"},
     Absent{"dog node", "remove", "run `dog node drain NODE --wait`, then stop the node"},

@@ -18,4 +18,12 @@ TEST(Table, WideCharactersKeepColumnsAligned) {
   EXPECT_TRUE(table.text().ends_with("\n羊       1\nab      22\n")) << table.text();
 }
 
+TEST(Table, WhatDoesNotFitContinuesBelowWithTheFirstColumn) {
+  Table table({{"NAME"}, {"SIZE"}, {"OWNER"}});
+  table.add({{"vm1"}, {"20 GiB"}, {"node1"}});
+  EXPECT_TRUE(table.text(19).ends_with("\nvm1   20 GiB  node1\n")) << table.text(19);
+  EXPECT_TRUE(table.text(18).contains("\nvm1   20 GiB\n\n")) << table.text(18);
+  EXPECT_TRUE(table.text(18).ends_with("\nvm1   node1\n")) << table.text(18);
+}
+
 }  // namespace sd::dog::table_test

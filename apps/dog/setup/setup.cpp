@@ -154,7 +154,7 @@ void Setup::check_ports() const {
   for (const std::string& node : cluster_.nodes) {
     const Endpoint other = must(runtime::parse_address(node, {}));
     for (const Endpoint& port : {other, peer_port(other)})
-      if (other != address_ && !runtime::ClientConnection::open(port, timeout_ms))
+      if (other != address_ && !runtime::accepts_connections(port, timeout_ms))
         throw CommandError(
             exit_code::failed,
             fmt::format("cannot connect to {}; open that port in the firewall. Nothing was changed", to_string(port)));

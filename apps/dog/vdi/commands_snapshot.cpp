@@ -34,6 +34,19 @@ struct SnapshotArguments {
     names.insert(names.end(), more.begin(), more.end());
     return names;
   }
+  // Without -s, a single VDI may be given as NAME@TAG.
+  SnapshotArguments with_tag() const {
+    SnapshotArguments split = *this;
+    if (!tag.empty()) return split;
+    const std::size_t at = name.find('@');
+    if (at == std::string::npos || !more.empty())
+      throw CommandError(exit_code::usage,
+                         "--snapshot is required, or one NAME@TAG; `dog vdi tree` lists the snapshots");
+    split.name = name.substr(0, at);
+    split.tag = name.substr(at + 1);
+    expect_tag(split.tag);
+    return split;
+  }
 };
 
 void print_made(const Options& options, Client& client, const std::string& name, const std::string& text) {
@@ -247,7 +260,7 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
     return add_vdi_command(*vdi, name, what, arguments->name);
   };
   const auto tag = [&](CLI::App* sub) {
-    sub->add_option("-s,--snapshot", arguments->tag, "Tag of the snapshot")->required()->type_name("TAG");
+    sub->add_option("-s,--snapshot", arguments->tag, "Snapshot tag; same as NAME@TAG")->type_name("TAG");
   };
 
   auto* snapshot_command = command("snapshot", "Create a snapshot of one or more VDIs, also while they are in use");
@@ -261,7 +274,7 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
       ->add_flag("-R,--reduce-identical", arguments->only_if_changed,
                  "Skip the snapshot if nothing has changed since the last one")
       ->excludes(more);
-  snapshot_command->callback([&options, &client, arguments] { snapshot(options, client, *arguments); });
+  snapshot_command->callback([&options, &client, arguments] { snapshot(options, client, arguments->with_tag()); });
 
   auto* clone_command = command("clone", "Create a copy-on-write clone of a VDI or snapshot");
   clone_command->footer(examples({{"dog vdi clone debian@clean web1", "shares the snapshot's data until it is written"},
@@ -284,7 +297,7 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
   rollback_command->add_flag("-f,--force", arguments->force,
                              "Proceed even if the VDI is locked or in use; its clients get I/O errors");
   rollback_command->add_flag("-n,--dry-run", arguments->dry_run, "Show what would be done, and change nothing");
-  rollback_command->callback([&options, &client, arguments] { rollback(options, client, *arguments); });
+  rollback_command->callback([&options, &client, arguments] { rollback(options, client, arguments->with_tag()); });
 
   auto* rename_command = command("rename", "Rename a VDI and its snapshots, also while it is in use")->alias("mv");
   rename_command->footer(examples({{"dog vdi rename vm1 archive", "connected clients are not affected"}}));

@@ -1,6 +1,10 @@
 """dog cluster init and join, and the life of the cluster that they make."""
 import http.client
+import json
 import os
+import re
+import shutil
+import time
 
 import nbd
 import pytest
@@ -49,6 +53,12 @@ def test_copies_of_old_data_rise_as_machines_join(hosts):
     read = third.run("qemu-io", "-r", "-f", "raw", "-c", "read -P 7 0 32M", socket_uri(third, "vm@old"))
     assert read.returncode == 0 and "failed" not in read.stdout
     assert third.dog("status")["status"] == "DEGRADED"
+    first.start()
+    third.stop()
+    assert "vm" in [each["name"] for each in third.dog("vdi", "list")]  # through a seed
+    assert third.run("dog", "node", "info").returncode == 2
+    third.start()
+    wait_healthy(first, 3)
     with pytest.raises(nbd.Error):
         nbd.NBD().connect_uri(f"nbd://{third.address}:{third.ports[2]}/vm")
     secret = (first.config / "cluster.key").read_text().split(":")[1].strip()
@@ -75,21 +85,51 @@ def test_refusals_change_nothing_and_an_interrupted_command_is_repeated(hosts):
     before, join = second.files(), ["dog", "cluster", "join", "--drive", second.new_device(), *second.own()]
     for bad, text in [(revoked, "revoked"), (expired, "expired"), (token[:-3], "not a whole token")]:
         assert text in second.run(*join, bad).stderr
-    assert second.run(*join, token, "--dry-run").returncode == 0
+    second.dog("security", "key", second.prefix / "other.key")
+    other_key = f"SHEEPDOG_CLUSTER_KEY={second.prefix}/other.key"
+    assert second.run("env", other_key, *join, token, "--dry-run").returncode == 0
     assert second.files() == before and not (second.prefix / "sheep").exists()
     (second.prefix / "token").write_text(f"\ufeff{token[:70]}\r\n{token[70:]}\r\n")
     second.dog(*join[1:], "--token-file", second.prefix / "token")
     assert second.run(*join, token).returncode == 3
 
 
-def healthz(host):
+def get(host, path):
+    """The status and the body of the monitor's reply."""
     connection = http.client.HTTPConnection(host.address, host.ports[3], timeout=10)
     try:
-        connection.request("GET", "/healthz")
+        connection.request("GET", path)
         reply = connection.getresponse()
     except ConnectionError:
         return 0, ""
     return reply.status, reply.read().decode()
+
+
+def test_the_monitor_shows_what_dog_shows_and_keeps_to_its_cluster(hosts):
+    node, monitor = hosts[:2]
+    node.init()
+    monitor.dog("cluster", "join", token_of(node, "--as", "monitor"))
+    for name in ("vm", "old"):
+        node.dog("vdi", "create", name, "4M")
+    node.dog("vdi", "delete", "old")
+    node.dog("cluster", "mute", "SCRUB_OVERDUE")
+    wait_until("the mute", lambda: "\nsheepdog_cluster_mutes 1\n" in get(monitor, "/metrics")[1])
+    wait_until("the event", lambda: "mute SCRUB_OVERDUE" in get(monitor, "/api/operations")[1])
+    operations, status = (json.loads(get(monitor, f"/api/{route}")[1]) for route in ("operations", "status"))
+    assert [each["name"] for each in operations["trash"]] == ["old"]
+    assert [each["text"] for each in operations["events"]] == [each["text"] for each in node.dog("events")]
+    assert [status[key] for key in ("status", "effect")] == [node.dog("status")[key] for key in ("status", "effect")]
+
+    monitor.stop("shepherd")
+    node.stop()
+    shutil.rmtree(node.prefix / "sheep")
+    (node.config / "sheep.conf").write_text(re.sub("(?m)^(existing|disks-only).*", "store-size = 160M",
+                                                   (node.config / "sheep.conf").read_text()))
+    node.start()
+    wait_until("the second cluster", lambda: node.run("dog", "cluster", "format", "--copies", 1).returncode == 0)
+    monitor.start("shepherd")
+    wait_until("the refusal", lambda: "is not a node of cluster" in get(monitor, "/healthz")[1])
+    assert get(monitor, "/healthz")[0] == 503
 
 
 def test_other_roles_get_only_their_rights(hosts):
@@ -97,7 +137,7 @@ def test_other_roles_get_only_their_rights(hosts):
     node.init()
     node.dog("vdi", "create", "vm", "4M")
     monitor.dog("cluster", "join", token_of(node, "--as", "monitor"))
-    wait_until("the monitor", lambda: healthz(monitor)[0] == 200)
+    wait_until("the monitor", lambda: get(monitor, "/healthz")[0] == 200)
     assert "may not" in monitor.run("dog", "vdi", "delete", "vm").stderr
     assert monitor.run("dog", "cluster", "token").returncode != 0
     witness.dog("cluster", "join", token_of(node, "--as", "witness"), "-b", f"{witness.address}:{witness.ports[4]}")
@@ -113,7 +153,7 @@ def test_other_roles_get_only_their_rights(hosts):
     assert client.run(*write).returncode == 0
 
 
-def test_a_drive_is_found_by_its_label_under_another_name(hosts):
+def test_a_drive_that_appears_late_under_another_name_is_found_by_its_label(hosts):
     host = hosts[0]
     image = loop_devices.create_image(host.prefix / "own", 400)
     with loop_devices.attached(image) as device:
@@ -121,11 +161,38 @@ def test_a_drive_is_found_by_its_label_under_another_name(hosts):
         host.dog("vdi", "create", "vm", "8M")
         assert host.run("qemu-io", "-f", "raw", "-c", "write -P 7 0 8M", socket_uri(host, "vm")).returncode == 0
         host.stop()
-        moved = host.devices.enter_context(loop_devices.attached(image))
-    host.start()
+    host.new_device()  # it takes the old name, unless another test does
+    just_booted = ["unshare", "--time", f"--boottime=-{int(time.clock_gettime(time.CLOCK_BOOTTIME))}"]
+    assert host.run(*just_booted, "systemctl", "restart", "sheep").returncode == 0
+    wait_until("the node to wait", lambda: "waiting for the drive" in (host.prefix / "log").read_text())
+    moved = host.devices.enter_context(loop_devices.attached(image))
     wait_healthy(host, 1)
     assert [drive["path"] for drive in host.dog("drive", "list")] == [str(moved)]
     assert "failed" not in host.run("qemu-io", "-f", "raw", "-c", "read -P 7 0 8M", socket_uri(host, "vm")).stdout
+
+
+def test_a_device_that_dies_fails_no_write(hosts):
+    first, _, third = hosts[:3]
+    first.init()
+    for host in hosts[1:3]:
+        host.join(token_of(first))
+    first.dog("vdi", "create", "vm", "64M")
+    wait_healthy(first, 3)
+    device = first.dog("drive", "list", third.name)[0]["path"]
+    guest = nbd.NBD()
+    guest.connect_uri(socket_uri(first, "vm"))
+    for index in range(16):
+        if index == 4:
+            os.truncate(third.prefix / "image0", 0)
+            loop_devices.run("losetup", "--set-capacity", device)
+        guest.pwrite(bytes([index + 1]) * 65536, index << 22)
+    guest.flush()
+    assert all(guest.pread(4096, index << 22) == bytes([index + 1]) * 4096 for index in range(16))
+    assert "drive is full" not in (third.prefix / "log").read_text()
+    wait_until("the advice", lambda: "dog drive replace" in first.dog("status")["next"]["text"])
+    advice = first.dog("status")["next"]["text"].split("`")[1].replace("NEW", str(third.new_device()))
+    assert third.run(*advice.split()).returncode == 0
+    wait_healthy(first, 3)
 
 
 def test_restarts_a_new_drive_growing_and_shrinking_under_load(hosts, cluster):

@@ -63,9 +63,30 @@ def test_stops_are_guarded_muted_and_recorded(cluster):
     assert any(each["text"].startswith("create VDI 'vm' (size 8") and HOST in each["actor"] for each in events), events
     assert any(each["text"].startswith("prepare to stop n1") and each["refusal"] for each in events)
     assert any(each["text"].startswith("n2") and each["text"].endswith("is down") and each["time"] for each in events)
+    last_stop = max(index for index, each in enumerate(events) if each["text"].endswith("is down"))
+    assert all(each["text"] != "recovery has finished" for each in events[last_stop:])
     assert first.dog("node", "kill", "n1", "--force").keys() >= {"id", "address", "stopping"}
     assert second.process.wait(60) == 0
     second.kill()
+
+
+def test_names_of_snapshots_schedules_and_drives_are_completed(shared_node):
+    def completions(*words):
+        return shared_node.run_dog("complete", "--", *words, "").stdout.split()
+
+    for name in ("web1", "web10"):
+        shared_node.dog("vdi", "create", name, "4M")
+    shared_node.dog("vdi", "snapshot", "web1@monday")
+    shared_node.dog("vdi", "snapshot", "web10", "-s", "tuesday")
+    shared_node.dog("vdi", "rollback", "web1@monday")
+    for words in (["list"], ["web1@"], ["web1@a", "web10"]):
+        assert shared_node.run_dog("vdi", "snapshot", *words).returncode == 64
+    shared_node.dog("schedule", "create", "hourly", "--vdi", "web10", "--every", "1h", "--keep-hourly", 1)
+    assert completions("vdi", "rollback", "web1", "-s") == ["monday"]
+    assert completions("schedule", "show") == ["hourly"]
+    assert completions("drive", "remove") == [str(shared_node.directory)]
+    assert completions("drive", "add") == []
+    shared_node.dog("schedule", "delete", "hourly")
 
 
 def test_plugged_drives_are_remembered_and_commands_name_the_node(cluster):
@@ -91,6 +112,7 @@ def test_a_reinstalled_first_node_is_told_how_to_rejoin(cluster):
     first, second, _ = cluster.start(3, *LIGHT)
     fill(second, "vm", 2)
     first.kill()
+    wait_until("the node to be down", lambda: "NODE_DOWN" in findings(second))
     shutil.rmtree(first.directory)
     first.start()
     wait_until("the finding", lambda: "OTHER_CLUSTER" in findings(first))
@@ -132,12 +154,19 @@ def test_both_sides_name_a_port_that_cannot_be_reached(cluster):
 
 
 def test_a_drain_without_space_is_refused(cluster):
-    first, _ = cluster.start(2, *LIGHT, "--store", "extent", "--store-size", "200M", each=named(2))
+    small, large = ("--store-size", "160M", "--vnodes", 1), ("--store-size", "400M", "--vnodes", 1024)
+    first, _ = cluster.start(2, *LIGHT, "--store", "extent", each=[("--name", "n0", *small), ("--name", "n1", *large)])
     first.dog("cluster", "alter-copy", "--copies", 1)
-    fill(first, "vm", 28, BLOCK * 1024)
-    wait_until("the space to be counted", lambda: first.dog("drive", "list", "n0")[0]["free"] < 128 << 20)
+    fill(first, "vm", 36, BLOCK * 1024)
+
+    def used():
+        drive = first.dog("drive", "list", "n1")[0]
+        return drive["size"] - drive["free"]
+
+    wait_until("the space to be counted", lambda: used() >= 128 << 20)
     assert "lack free space" in first.run_dog("node", "drain", "n1").stderr
     assert not any(node["draining"] for node in first.dog("node", "list"))
+    wait_until("the event", lambda: any("lack free space" in (each["refusal"] or "") for each in first.dog("events")))
 
 
 def test_a_node_without_drives_stores_nothing_in_its_directory(cluster):
@@ -149,7 +178,7 @@ def test_a_node_without_drives_stores_nothing_in_its_directory(cluster):
     last.start()
     wait_until("the finding", lambda: "NO_DRIVE" in findings(first))
     fill(first, "new", 4)
-    assert last.dog("node", "md", "info")[0]["objects"] == 0
+    assert not any(BLOCK in path.read_bytes() for path in last.directory.rglob("*") if path.is_file())
     last.dog("drive", "add", cluster.directory / "d2")
     cluster.wait_healthy()
     first.kill()
