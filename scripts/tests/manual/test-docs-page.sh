@@ -32,7 +32,11 @@ make_machine() {
   for directory in /etc /mnt /var/lib; do mount -t tmpfs docs $directory; done
   ln -s $home/host-etc/* /etc
   rm -f /etc/{sheepdog,passwd,group}
-  mkdir /etc/sheepdog /var/lib/sheepdog
+  mkdir /etc/sheepdog /var/lib/sheepdog /run/sheepdog
+  cp scripts/packaging/{sheep,shepherd}.conf /etc/sheepdog
+  # shellcheck disable=SC2016  # for set_up
+  printf '%s\n' '#!/bin/sh' '[ "$1" != restart ] || echo "$2" >~/unit' >tools/systemctl
+  chmod +x tools/systemctl
   # A user namespace maps only root, so the service's user is another name for root.
   printf '%s\n' root:x:0:0::/:/bin/sh sheepdog:x:0:0::/:/bin/sh >/etc/passwd
   printf '%s\n' root:x:0: sheepdog:x:0: >/etc/group
@@ -40,6 +44,7 @@ make_machine() {
   for address in 10.0.0.{1..6} 10.0.0.{9,14} 10.1.0.{1..3}; do ip address add "$address/32" dev lo; done
   export HOME=$home SD_BIN=$home/build/release/bin SD_STATE=$home/state AWS_EC2_METADATA_DISABLED=true
   export PATH=$home/tools:$SD_BIN:$PATH SHEEPDOG_SHEEP_JOURNAL_SIZE=32 SHEEPDOG_SHEEP_POLL_US=0
+  export SHEEPDOG_SHEEP_STORE_SIZE=320M  # the stores are in memory
 }
 
 declare -A pids=()
@@ -79,24 +84,50 @@ stop_guest() {
   wait_until 30 "the guest to release its lock" unlocked
 }
 
-# A node on another machine. The first address of its network founds the cluster.
-start_remote() {  # ADDRESS
-  local seed=(--seed "${1%.*}.1")
-  [[ $1 != *.1 ]] || seed=()
-  start_daemon "$1" sheep --bind-addr "$1" --nbd "${seed[@]}" "/var/lib/$1"
+asks_or_has_ended() { [[ -s ~/unit ]] || ! pid_runs "$1"; }
+# Runs `dog cluster init` or `join`, and starts the service that it asks for. An empty NAME means that of the unit.
+set_up() {  # NAME CONFIG-DIRECTORY COMMAND...
+  local command unit
+  rm -f ~/unit
+  "${@:3}" &
+  command=$!
+  wait_until 60 "dog to start a service" asks_or_has_ended $command
+  if [[ -s ~/unit ]]; then
+    unit=$(<~/unit)
+    start_daemon "${1:-$unit}" "$unit" --config "$2/$unit.conf"
+  fi
+  wait $command
 }
-format() {  # ADDRESS NODES
-  dog -a "$1" cluster wait --nodes "$2"
-  dog -a "$1" cluster format --copies 3
-  dog -a "$1" cluster wait healthy
+dog() {
+  case "${1-} ${2-}" in
+    'cluster init' | 'cluster join') set_up '' /etc/sheepdog "$SD_BIN/dog" "$@" ;;
+    *) command dog "$@" ;;
+  esac
+}
+
+# Another machine has its files below /var/lib/ADDRESS. The first address of a network creates the cluster.
+key_of() { if [[ -d /var/lib/$1 ]]; then echo "/var/lib/$1/etc/sheepdog/cluster.key"; else echo /etc/sheepdog/cluster.key; fi; }
+dog_at() { command dog -a "$1" --cluster-key "$(key_of "$1")" "${@:2}"; }
+start_remote() {  # ADDRESS
+  local prefix=/var/lib/$1 how=(init)
+  if [[ -d $prefix ]]; then
+    start_daemon "$1" sheep --config "$prefix/etc/sheepdog/sheep.conf"
+    return
+  fi
+  [[ $1 == *.1 ]] || how=(join "$(dog_at "${1%.*}.1" cluster token)")
+  mkdir -p "$prefix"/{bin,drive,etc/sheepdog}
+  touch "$prefix/bin/dog"
+  mount --bind "$SD_BIN/dog" "$prefix/bin/dog"
+  printf '%s\n' "directory = $prefix/sheep" "nbd-socket = $prefix/nbd.sock" >"$prefix/etc/sheepdog/sheep.conf"
+  set_up "$1" "$prefix/etc/sheepdog" "$prefix/bin/dog" cluster "${how[@]}" --drive "$prefix/drive" --bind-addr "$1"
 }
 # This machine is 10.0.0.1, and runs the first node as a service.
 start_site() {  # NODES
   local i
-  printf '%s\n' 'directory = /var/lib/sheepdog/sheep' 'bind-addr = 10.0.0.1' 'nbd = true' >/etc/sheepdog/sheep.conf
-  systemctl start sheep
+  mkdir -p /mnt/drive1/sheep
+  dog cluster init --drive /mnt/drive1/sheep --bind-addr 10.0.0.1
   for (( i = 2; i <= $1; i++ )); do start_remote "10.0.0.$i"; done
-  format 10.0.0.1 "$1"
+  dog cluster wait healthy --nodes "$1"
 }
 
 # ---- running the page ----

@@ -19,23 +19,20 @@ warns_only_of() {
 }
 
 # The README starts its own cluster.
-README_setup() { :; }
+README_setup() { unset SHEEPDOG_SHEEP_STORE_SIZE; }
 README_verify() { :; }
 
-install_setup() {
-  cp scripts/packaging/sheep.conf /etc/sheepdog
-  export SHEEPDOG_SHEEP_STORE_SIZE=512M  # the stores are in memory
-}
-install_before_three_machines_2() {
+install_setup() { :; }
+install_before_set_up_by_hand_3() {
   for address in 10.0.0.{2,3}; do
     start_daemon "$address" sheep --config /etc/sheepdog/sheep.conf --bind-addr "$address" --seed 10.0.0.1:7000 \
-      "/var/lib/$address"
+      --disk "/mnt/$address" --nbd-socket "/run/$address.sock" "/var/lib/$address"
   done
 }
 install_verify() {
-  json_holds 'map(.store) == ["extent", "extent", "extent"]' node md info --all
+  json_holds 'map(select(.state == "used") | .store) == ["extent", "extent", "extent"]' drive list
   json_holds '.copies == 3 and .min_copies == 2' vdi info vm1
-  dog cluster check
+  dog cluster wait healthy
   if nbdinfo nbd://10.0.0.1/vm1; then die "a client without a key was served"; fi
 }
 
@@ -50,8 +47,14 @@ locks_setup() { start_site 3; }
 locks_before_fail_over_1() { dog --json vdi lock show db | grep -F '"vm7-a"'; }
 locks_verify() { unlocked; }
 
-stores_setup() { start_site 3; }
-stores_verify() { json_holds 'map([.store, .state]) == [["plain", "used"], ["extent", "gone"]]' node md info; }
+stores_setup() {
+  start_site 3
+  fill_vdi web1
+}
+stores_verify() {
+  json_holds 'map(select(.state == "used") | .store) == ["plain"]' drive list 10.0.0.1
+  vdi_equals web1 web1.data
+}
 
 vhost-user_setup() { start_site 3; }
 vhost-user_verify() { wait_until 30 'the attachment to release its lock' unlocked; }
@@ -67,18 +70,30 @@ backups_verify() {
   cmp debian.raw web1.data
 }
 
-use_cluster_key() { export SHEEPDOG_CLUSTER_KEY=$PWD/$1 SHEEPDOG_SHEEP_CLUSTER_KEY=$PWD/$1; }
-add_backup_user() { dog -a 10.1.0.1 --json http user add backup >s3.credentials; }
+issue_s3_certificate() {  # ADDRESS
+  dog security init ca
+  dog security issue node s3 --ca ca --address "$1"
+  export AWS_CA_BUNDLE=$PWD/ca/ca-cert.pem
+}
+s3_settings() { printf '%s\n' 'http-port = 8000' "http-cert = $PWD/ca/s3/server-cert.pem" "http-key = $PWD/ca/s3/server-key.pem"; }
+add_s3_user() { dog_at "$1" --json http user add "$2" >user.json; }
+write_credentials() {  # ADDRESS USER FILE
+  wait_until 60 "the S3 gateway" add_s3_user "$1" "$2"
+  jq -r '.keys[0] | "[default]\naws_access_key_id = \(.access)\naws_secret_access_key = \(.secret)"' user.json >"$3"
+  echo "ca_bundle = $AWS_CA_BUNDLE" >>"$3"
+}
 protection_setup() {
-  dog security key west.key
-  dog security key east.key
-  use_cluster_key west.key
-  SHEEPDOG_SHEEP_HTTP_PORT=8000 SHEEPDOG_SHEEP_HTTP_TLS=off start_remote 10.1.0.1
-  for address in 10.1.0.{2,3}; do start_remote "$address"; done
-  format 10.1.0.1 3
-  wait_until 60 "the S3 gateway" add_backup_user
-  dog -a 10.1.0.1 bucket create backup --owner backup
-  use_cluster_key east.key
+  start_remote 10.1.0.1
+  issue_s3_certificate 10.1.0.1
+  s3_settings >>/var/lib/10.1.0.1/etc/sheepdog/sheep.conf
+  stop_daemon 10.1.0.1
+  for address in 10.1.0.{1..3}; do
+    start_remote "$address"
+    dog_at "$address" cluster wait healthy
+  done
+  cp "$(key_of 10.1.0.1)" west.key
+  write_credentials 10.1.0.1 backup s3.credentials
+  dog_at 10.1.0.1 bucket create backup --owner backup
   start_site 3
   fill_vdi shop-os
   fill_vdi shop-db
@@ -139,8 +154,9 @@ configuration_verify() {
 # This machine is the new node 10.0.0.4.
 operations_setup() {
   for address in 10.0.0.{1..3}; do start_remote "$address"; done
-  format 10.0.0.1 3
-  echo 'address = "10.0.0.1, 10.0.0.2"' >/etc/sheepdog/dog.conf
+  printf '%s\n' 'address = "10.0.0.1, 10.0.0.2"' "cluster-key = $(key_of 10.0.0.1)" >/etc/sheepdog/dog.conf
+  dog cluster wait healthy
+  mkdir -p /mnt/drive1/sheep
   fill_vdi web1
 }
 operations_before_replace_a_drive_1() {
@@ -191,17 +207,20 @@ s3_setup() {
   test_data 200K >cat.jpg
 }
 s3_before_store_objects_1() { wait_until 60 "the S3 gateway" dog http user list; }
-s3_verify() { aws --endpoint-url http://10.0.0.1:8000 s3 cp s3://photos/cat.jpg - | cmp - cat.jpg; }
+s3_verify() { aws --endpoint-url https://10.0.0.1:8000 s3 cp s3://photos/cat.jpg - | cmp - cat.jpg; }
 
 catalogs_setup() {
   start_site 3
-  printf '%s\n' 'http-port = 8000' 'http-anonymous = true' >>/etc/sheepdog/sheep.conf
+  issue_s3_certificate 10.0.0.1
+  s3_settings >>/etc/sheepdog/sheep.conf
   systemctl restart sheep
   test_data 200K >cat.jpg
-  wait_until 60 "the S3 gateway" curl -f -X PUT http://10.0.0.1:8000/photos
-  curl -f -T cat.jpg http://10.0.0.1:8000/photos/cat.jpg
+  mkdir .aws
+  write_credentials 10.0.0.1 alice .aws/credentials
+  dog bucket create photos --owner alice
+  aws --endpoint-url https://10.0.0.1:8000 s3 cp cat.jpg s3://photos/
 }
-catalogs_verify() { curl -f http://10.0.0.1:8000/photos/cat.jpg | cmp - cat.jpg; }
+catalogs_verify() { s3_verify; }
 
 files_setup() {
   [[ -w /dev/fuse ]] || not_here "sheepfs needs /dev/fuse"

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Tests the manual: runs the commands of the user pages, and checks links, command names and options on all pages.
 
-The blocks of a page run in order, in one shell, on a fresh cluster that test-docs-page.sh sets up:
+The blocks of a page run in order, in one shell, on a fresh cluster from `dog cluster init` and `join`:
 
 - A ```sh block runs as typed. Any command that fails, fails the page.
 - A ```ini block that starts with "# /PATH" or "# add to /PATH" is written or appended to that file.
@@ -27,10 +27,10 @@ USER_PAGES = ["operations", "volumes", "backups", "s3", "files", "monitoring", "
               "disasters",
               "locks", "catalogs", "vhost-user", "stores", "protection", "pools", "limits", "install"]
 README_SECTION = "try-it-by-hand"
-# Pages of which only some sections run. test-package.sh follows the install page on systems with the packages.
+# Pages of which only some sections run. test-tutorial.py follows the tutorial and the rest of the install page.
 SECTIONS = {"README.md": {README_SECTION},
             "docs/disasters.md": {"a-lost-majority"},  # loss_record_test.py and rebuild_cluster_test.py have the rest
-            "docs/install.md": {"prepare-the-nodes", "three-machines", "connect-a-client"}}
+            "docs/install.md": {"set-up-by-hand", "other-roles"}}
 PAGE_TIMEOUT_S = 400
 CANNOT_RUN_HERE = 77
 
@@ -97,6 +97,7 @@ def main():
                    [*references.broken_links(ROOT, page), *references.unknown_commands(programs, page)])
         report("the pages named in the sources exist", references.missing_pages(ROOT))
         report("the listed check codes are those of `dog cluster check`", references.wrong_check_codes(ROOT))
+        report("the listed messages exist", references.unknown_messages(ROOT))
 
     pages = [Page(ROOT, f"docs/{name}.md") for name in parts if name in USER_PAGES]
     if "README" in parts and README_SECTION in (readme := Page(ROOT, "README.md")).anchors:

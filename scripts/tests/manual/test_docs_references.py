@@ -35,7 +35,7 @@ def missing_pages(root):
 
 def wrong_check_codes(root):
     page, source = Page(root, "docs/troubleshooting.md"), "core/health"
-    files = [path for path in (root / source).glob("*.[ch]pp") if not path.stem.endswith("_test")]
+    files = [path for path in (root / source).glob("*.[ch]pp") if not path.stem.endswith(("_test", "_verdict"))]
     code = r"[A-Z]{4,}|[A-Z]+(?:_[A-Z]+)+"
     reported = {name for path in files for name in re.findall(f'"({code})"', path.read_text())}
     reported |= set(re.findall(r'"(SERVICE_[A-Z]+)"', (root / "apps/dog/services/commands_catalog.cpp").read_text()))
@@ -43,6 +43,15 @@ def wrong_check_codes(root):
     listed = {text for _, text in page.spans() if re.fullmatch(code, text)}
     yield from (f"{page.name}: the check code {name} is missing" for name in sorted(reported - listed))
     yield from (f"{page.name}: {source} has no code {name}" for name in sorted(listed - reported))
+
+
+def unknown_messages(root):
+    """Messages in troubleshooting.md that no source has."""
+    files = [path for folder in ("apps", "core", "runtime") for path in (root / folder).rglob("*.[ch]pp")]
+    sources = re.sub(r'"\s+"', "", "".join(path.read_text() for path in files if not path.stem.endswith("_test")))
+    section = (root / "docs/troubleshooting.md").read_text().split("## Messages")[1].split("\n## ")[0]
+    for cell in re.findall(r"(?m)^\| (`.*?`) \|", section):
+        yield from (f"no source says '{text}'" for text in re.findall("`(.*?)`", cell) if text not in sources)
 
 
 class Help:
@@ -98,6 +107,9 @@ def unknown_commands(programs, page):
     for block in page.blocks:
         if block.language == "sh":
             texts += enumerate(block.lines, block.line + 1)
+        elif block.language == "console":
+            texts += [(number, prompt[1]) for number, text in enumerate(block.lines, block.line + 1)
+                      if (prompt := re.match(r"\w+# (.*)", text))]
     for line, text in page.spans():
         if text.startswith("--"):
             for option in sorted(set(OPTION.findall(text)) - programs.all_options):

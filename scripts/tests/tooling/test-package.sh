@@ -4,7 +4,7 @@
 # notifications.
 #
 #   scripts/tests/tooling/test-package.sh [--long] [--system TARBALL] [--keep]
-#     --long             also runs the commands of docs/install.md on fresh systems of this Debian release
+#     --long             also follows docs/tutorial.md on fresh systems of this Debian release
 #     --system TARBALL   reuse a pristine system for that (see scripts/toolchain/minimal-debian.sh)
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
@@ -153,102 +153,11 @@ check "the packages can be removed" "${inside[@]}" dpkg -r sheepdog sheepdog-too
 check "data and configuration stay" "${inside[@]}" test -e /var/lib/sheepdog/sheep/node -a -e /etc/sheepdog/sheep.conf
 check "a purge disables the units" eval '"${inside[@]}" dpkg -P sheepdog && (( $(enabled) == 0 ))'
 
-# ---- the install page ----------------------------------------------------------------------------------------------------------
-
-# Machines 1 to 3 form a cluster, and 0 is alone. They are directories in memory, mounted where nobody else sees them, and share a
-# network with the addresses of the page. Machine i has the spare interface eth<i>.
-machines=$SD_STATE/machines
-start_machines() {
-  mkdir "$machines" || return 1
-  unshare --mount --net --propagation private bash -ec '
-    mount -t tmpfs -o mode=755 tmpfs "$1"; ip link set lo up; ip link add switch up type bridge
-    for i in 1 2 3; do
-      ip addr add 10.0.0.$i/24 dev lo; ip link add eth$i type veth peer name port$i; ip link set port$i up master switch
-    done
-    touch "$1/ready"; exec sleep infinity' - "$machines" &
-  holder=$!
-  wait_until 10 "their namespaces" nsenter --target "$holder" --mount test -e "$machines/ready"
-}
-outside() { nsenter --target "$holder" --mount "$@"; }
-# on MACHINE COMMAND...: there, in their network; online MACHINE COMMAND...: there, but in the network of this system, where apt finds its mirror.
-on() { nsenter --target "$holder" --mount --net chroot "$machines/$1" "${clean[@]}" "${@:2}"; }
-online() { nsenter --target "$holder" --mount chroot "$machines/$1" "${clean[@]}" "${@:2}"; }
-clean=(env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root DEBIAN_FRONTEND=noninteractive)
-mount_system() {
-  outside sh -ec 'cd "$1"; mount -t proc proc proc; mount --rbind /sys sys; mount --rbind /dev dev; mount -t tmpfs tmpfs run' - "$machines/$1"
-}
-clone_machine() { outside cp -ax "$machines/0" "$machines/$1" && mount_system "$1"; }
-
-# page HEADING NUMBER: that code block of the section.
-page() {
-  awk -v heading="## $1" -v wanted="$2" '
-    /^```/ { code = !code; blocks += code; next }
-    !code && /^## / { here = $0 == heading; blocks = 0 }
-    here && code && blocks == wanted { print; found = 1 }
-    END { exit !found }' "$SD_ROOT/docs/install.md"
-}
-services=()
-stop_service() { kill -TERM "${services[$1]}" && wait "${services[$1]}" && unset "services[$1]"; }
-start_service() {
-  [[ -z ${services[$1]-} ]] || stop_service "$1" || return 1
-  : >"$SD_STATE/unit$1.log"
-  nsenter --target "$holder" --mount --net "$SD_PYTHON" "$SD_ROOT/scripts/tools/run-unit.py" /lib/systemd/system/sheep.service "$machines/$1" >>"$SD_STATE/unit$1.log" 2>&1 &
-  services[$1]=$!
-  wait_until 60 "READY=1" grep -q '^READY=1' "$SD_STATE/unit$1.log" || { cat "$SD_STATE/unit$1.log"; return 1; }
-}
-# follow MACHINE HEADING NUMBER [SED-SCRIPT]: runs the block there. No systemd runs, so run-unit.py does what a last line asks of systemctl.
-follow() {
-  local commands
-  commands=$(page "$2" "$3" | sed "${4-}") && on "$1" sh -exc "systemctl() { :; }; $commands" || return 1
-  case ${commands##*$'\n'} in
-    'systemctl enable --now sheep' | 'systemctl restart sheep') start_service "$1" ;;
-  esac
-}
-install_packages() {
-  local commands
-  commands=$(page Packages 1) && outside cp "${packages[@]}" "$machines/0" && mount_system 0 && online 0 sh -exc "$commands"
-}
-sends_datagrams() {
-  on 1 qemu-io -f raw -c 'write -P 9 0 8M' -c flush nbd://10.0.0.1/vm1 && on 1 dog --json node info | grep -E '"data_plane_nodes": 2'
-}
-
-fresh_systems() {
-  phase "docs/install.md on fresh systems"
-  local i begin
-  check "there is a network for them" start_machines || return
-  run_quietly outside "$SD_ROOT/scripts/toolchain/minimal-debian.sh" "$machines/0" "${tarball:+$(realpath "$tarball")}"
-  (( code != 77 )) || { warn "$output: nothing was tested on fresh systems"; return; }
-  (( code == 0 )) || { fail "a minimal Debian is installed" "$output"; return; }
-  begin=$SECONDS
-  check "apt installs the packages, and what they need" eval 'install_packages >"$SD_STATE/apt.log" 2>&1 || { tail "$SD_STATE/apt.log"; false; }' || return
-  step "that took $(( SECONDS - begin )) s; apt reported: $(grep -E '^(Need to get|After this operation)' "$SD_STATE/apt.log" | xargs)"
-  # What the page takes for granted: libvirt's group with a member, and ip.
-  check "the machine has a user for QEMU" on 0 adduser --system --group libvirt-qemu
-  check "and iproute2" online 0 apt-get install -y --no-install-recommends iproute2
-  for i in 1 2 3; do check "machine $i is a copy of it" clone_machine "$i" || return; done
-
-  check "one machine: the service starts" follow 0 'One machine' 1
-  check "a VDI is written and read" follow 0 'One machine' 2
-  check "a data drive is added" follow 0 'Data drives' 1
-  check "the Unix socket is set up" follow 0 'A Unix socket for QEMU' 1
-  check "QEMU's user reads through it" on 0 runuser -u libvirt-qemu -- qemu-io -f raw -c 'read -P 7 0 8M' 'nbd+unix:///vm1?socket=/run/sheepdog/nbd.sock'
-  check "the service stops cleanly" stop_service 0
-
-  check "three machines: the first starts" follow 1 'Three machines' 1
-  for i in 2 3; do check "machine $i joins" follow "$i" 'Three machines' 2 "s/10.0.0.2/10.0.0.$i/"; done
-  check "a VDI is written, and read through another node" follow 2 'Three machines' 3
-  for i in 1 2 3; do
-    check "machine $i restarts with DPDK" follow "$i" DPDK 1 "s/10.9.0.1/10.9.0.$i/; s/eth1/eth$i/"
-    check "the cluster is healthy" on "$i" dog cluster wait healthy
-  done
-  check "data travels by DPDK" wait_until 60 "two peers" sends_datagrams
-  check "it arrives" on 3 qemu-io -f raw -c 'read -P 9 0 8M' nbd://10.0.0.3/vm1
-  for i in 1 2 3; do check "service $i stops cleanly" stop_service "$i"; done
-
-  check "the packages can be removed" online 1 apt remove -y sheepdog sheepdog-tools
-  check "data and configuration stay" on 1 test -e /var/lib/sheepdog/sheep/node -a -e /etc/sheepdog/sheep.conf -a ! -e /usr/bin/sheep
-  check "they can be purged" online 1 apt purge -y sheepdog sheepdog-tools
-  check "only the data stay" on 1 test -e /var/lib/sheepdog/sheep/node -a ! -e /etc/sheepdog
-}
-(( ! long )) || fresh_systems
+if (( long )); then
+  phase "The tutorial"
+  # shellcheck source=scripts/toolchain/mirror.sh
+  source "$SD_ROOT/scripts/toolchain/mirror.sh"
+  check "it works on fresh systems under systemd" "$SD_ROOT/scripts/tests/tooling/test-tutorial.py" --packages "$made" \
+    --debian "$(own_debian)" ${tarball:+--system "$tarball"}
+fi
 summary

@@ -4,7 +4,7 @@
 #
 #   scripts/test-quickstart.sh [--debian 12|13] [--packages | --tests] [--system TARBALL] [--ccache] [--keep]
 #     --debian N         the release; by default this system's
-#     --packages         then also build the packages there, and use them on a second minimal system
+#     --packages         then also build the packages there, and use them on further minimal systems
 #     --tests            run scripts/test.sh there instead
 #     --system TARBALL   reuse a pristine system (see scripts/toolchain/minimal-debian.sh)
 #     --ccache           compile with this machine's compiler cache, and its versions of the installed headers.
@@ -119,4 +119,7 @@ check "apt installs them" inside DEBIAN_FRONTEND=noninteractive bash -ec \
   'apt-get update; apt-get install -y ./build/packages/sheepdog{,-tools,-sim}_*.deb; apt-get install -y --no-install-recommends qemu-utils e2fsprogs'
 check "their programs do the quickstart's job" inside scripts/quickstart.sh --installed
 check "their simulator runs" inside sheepsim --seed 1
+check "the tutorial works with them under systemd" "$SD_ROOT/scripts/tests/tooling/test-tutorial.py" \
+  --packages "$clone/build/packages" --debian "$(cut -d. -f1 "$system/etc/debian_version")" \
+  --system "${tarball:-$SD_STATE/system.tar}"
 summary

@@ -248,9 +248,9 @@ check "a machine has it" wait_until 30 "its monitor" test -S "$work/qmp"
 check "it is made larger" dog_on 0 vdi resize growing 40G
 # What docs/volumes.md says, word for word but for the name and the address.
 grow() {
-  "$SD_PYTHON" - "$work/qmp" "$SD_BIND" "$(node_nbd_port 0)" "$SD_ROOT/docs/volumes.md" <<'PY'
+  "$SD_PYTHON" - "$work/qmp" "$(node_socket 0)" "$SD_ROOT/docs/volumes.md" <<'PY'
 import json, socket, sys
-path, host, port, document = sys.argv[1:]
+path, nbd_socket, document = sys.argv[1:]
 monitor = socket.socket(socket.AF_UNIX)
 monitor.connect(path)
 answers = monitor.makefile('rw')
@@ -263,7 +263,7 @@ def ask(command):
     return answer['return']
 ask({'execute': 'qmp_capabilities'})
 text = open(document).read()
-text = text[text.index('{"execute"'):].replace('"web1?', '"growing?').replace('10.0.0.1', host).replace('"10809"', f'"{port}"')
+text = text[text.index('{"execute"'):].replace('"web1?', '"growing?').replace('/run/sheepdog/nbd.sock', nbd_socket)
 while text.startswith('{'):
     command, end = json.JSONDecoder().raw_decode(text)
     ask(command)
