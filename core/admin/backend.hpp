@@ -60,6 +60,7 @@ class Backend {
   virtual void record_event(cluster::RecordEvent, cluster::Origin) {}                    // it may get lost
   // The text of a key file. Empty if this node has no cluster key.
   virtual std::string key_file_for(access::Role, const std::string& /*name*/) const { return {}; }
+  virtual void probe_port(const Endpoint&) {}  // connects, sends nothing and reports nothing
   // Whoever asked is gone, and may ask elsewhere: what was proposed is not repeated.
   virtual void forget_proposal(std::uint64_t) {}
   virtual std::uint64_t io(IoRequest request) = 0;  // then Service::on_io

@@ -2,6 +2,7 @@
 // otherwise, the reply is Success. For the traits see protection_protocol.hpp.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -163,6 +164,17 @@ struct Admission {
   std::vector<std::string> names = {};  // of the members that are up
 
   static void fields(auto& s, auto&& f) { f(s.cluster, s.invitation, s.key_file, s.nodes, s.names); }
+};
+
+// The node opens a connection to that address and to the next port, and sends nothing. The sender listens there, and so
+// learns whether the cluster reaches it. Only with the token of a node or witness.
+struct ConnectBack {
+  static constexpr std::uint32_t number = 1724;
+  static constexpr bool needs_current_state = true, redeems = true;
+  std::array<std::uint8_t, 16> address{};  // as in Endpoint
+  std::uint16_t port = 0;
+
+  static void fields(auto& s, auto&& f) { f(s.address, s.port); }
 };
 
 }  // namespace sd::client

@@ -66,7 +66,7 @@ using SdRequest =
           MirrorStored, MirrorCheckedWrite, MirrorDigestBlocks, MirrorErase, MirrorSeed, MirrorBlockDigests, MirrorRead,
           MirrorRefill, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss, VdiLoss, AcknowledgeLoss,
           LossPreview, MirrorConfirm, SafetyQuery, ReserveNodes, ReleaseNodes, MuteFindings, EventList,
-          CreateInvitation, DeleteInvitation, InvitationList, RedeemInvitation>;
+          CreateInvitation, DeleteInvitation, InvitationList, RedeemInvitation, ConnectBack>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

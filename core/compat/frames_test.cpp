@@ -59,6 +59,7 @@ struct Fill {
   }
   void operator()(std::string& v) { v = "näme" + std::to_string(next += 1); }
   void operator()(wire::Bytes& v) { (*this)(v.value); }
+  void operator()(wire::IpAddress& v) { v.fill(7); }
   template <bincode::Record T>
   void operator()(T& v) {
     T::fields(v, [&](auto&... field) { ((*this)(field), ...); });
@@ -82,7 +83,8 @@ void for_each_request(BufferPool& pool, auto&& f) {
     // Requests that no release has had exist only in tagged form.
     if constexpr (!among<T, Unsupported, SetScrubPeriod, VdiRegisterHolder, VdiUnregisterHolder, VdiRange, DeclareLoss,
                          VdiLoss, AcknowledgeLoss, LossPreview, MirrorConfirm, SafetyQuery, ReserveNodes, ReleaseNodes,
-                         MuteFindings, EventList, CreateInvitation, DeleteInvitation, InvitationList, RedeemInvitation>)
+                         MuteFindings, EventList, CreateInvitation, DeleteInvitation, InvitationList, RedeemInvitation,
+                         ConnectBack>)
       f(SdRequest(std::move(request)));
   });
 }
@@ -152,7 +154,7 @@ TEST(ClientProtocol, EveryRequestComesBackAsItWas) {
     EXPECT_EQ(decoded->request.index(), request.index());
     EXPECT_EQ(encode_request(decoded->header, decoded->request), body);
   });
-  EXPECT_EQ(count, SdRequest::count - 19);
+  EXPECT_EQ(count, SdRequest::count - 20);
   EXPECT_FALSE(has_positional_form(SetScrubPeriod{1}));
   EXPECT_FALSE(has_positional_form(NodeDiskChange{"/d", DiskChange::plug, {.salvage = true}})) << "it would be plugged";
 }

@@ -116,6 +116,7 @@ struct Security {
   bool exposed = false;     // others than this machine reach its ports
   NodeId node = 0;          // who this node must be, as its certificate says; 0: anybody
   std::function<std::string(access::Role, const std::string& name)> key_file_for = {};  // see client::Backend
+  std::function<void(const Endpoint&)> probe_port = {};                                 // likewise
 };
 
 // A disk besides that of the data directory, as the driver has found it at the start.

@@ -75,6 +75,9 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
       const auto& source = node_.options.security.key_file_for;
       return source ? source(role, name) : "";
     }
+    void probe_port(const Endpoint& port) override {
+      if (const auto& probe = node_.options.security.probe_port) probe(port);
+    }
     void forget_proposal(std::uint64_t number) override { node_.control.forget_proposal(number); }
     std::uint64_t io(client::IoRequest request) override;
     void drop_throttled(std::uint64_t ticket) override;

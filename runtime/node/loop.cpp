@@ -13,6 +13,7 @@
 
 #include "core/node/clean_stop.hpp"
 #include "runtime/net/datagram_driver.hpp"
+#include "runtime/net/port_probes.hpp"
 #include "runtime/node/node_drives.hpp"
 #include "runtime/node/worker_thread.hpp"
 #include "runtime/os/huge_pages.hpp"
@@ -98,6 +99,7 @@ struct Loop::Impl final : ShardDriver::Thread {
     own.security.key_file_for = [this](access::Role role, const std::string& name) {
       return options.keys ? options.keys->key_file_for(role, name) : "";
     };
+    own.security.probe_port = [this](const Endpoint& port) { probes.start(port); };
     return own;
   }
 
@@ -135,6 +137,7 @@ struct Loop::Impl final : ShardDriver::Thread {
   Effects effects;
   ShardDisks disks{reactor, pool, inboxes.front().bell, log, options.poll};
   VhostDriver guests{io, effects, options.vhost};
+  PortProbes probes{io};
   Node node;
   StreamDriver streams;
   std::optional<DatagramDriver> datagrams;  // the data plane, if there is one

@@ -24,11 +24,23 @@ struct Arguments {
   bool wipe = false, now = false, force = false;
 };
 
+// A node that does not reply has a row without a drive.
+std::vector<DrivesOfNode> drives_of_all(const Options& options, Client& client) {
+  std::vector<DrivesOfNode> nodes;
+  const client::NodeDrive unknown{{"", DiskState::count_, "the node does not reply"}};
+  for (const auto& answer : ask_all_nodes<client::NodeDriveList>(options, cluster_report(client), client::NodeDrives{}))
+    if (answer.node.vnodes > 0)
+      nodes.push_back(
+          {answer.node.address, answer.report ? answer.report->drives : std::vector{unknown}, answer.node.id});
+  return nodes;
+}
+
 void list(const Options& options, Client& client, const std::string& name) {
   using Align = Table::Align;
   Table table({{"NODE"}, {"DRIVE"}, {"SERIAL"}, {"SIZE", Align::right}, {"FREE", Align::right}, {"STATE"}});
   json out = json::array();
-  for (const DrivesOfNode& node : list_drives(options, client, name, true))
+  for (const DrivesOfNode& node :
+       name.empty() ? drives_of_all(options, client) : list_drives(options, client, name, true))
     for (const client::NodeDrive& drive : node.drives) {
       const bool is_data_directory = &drive == node.drives.data();
       if (is_data_directory && drive.state == DiskState::emptying && drive.objects == 0) continue;

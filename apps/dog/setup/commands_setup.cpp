@@ -91,7 +91,7 @@ void join(const Options& options, const Arguments& arguments) {
   const bool has_name = role == monitor || role == client;
   if (admission.nodes.empty() || (has_name && !access::valid_name(admission.invitation.name)))
     throw CommandError(exit_code::system, "the cluster's reply to the token is invalid");
-  Setup setup(options, arguments, admission);
+  Setup setup(options, arguments, admission, [&](const Endpoint& own) { ask_to_connect(options, token, own); });
   if (arguments.dry_run) return setup.print_plan();
   setup.install(redeem(options, token, false).key_file);
   if (!has_name && setup.await_member().uuid != token.cluster)

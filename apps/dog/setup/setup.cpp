@@ -2,24 +2,20 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <chrono>
-#include <cstring>
 #include <set>
 #include <thread>
 
+#include "apps/dog/setup/ports.hpp"
 #include "apps/dog/setup/token.hpp"
 #include "core/api/size_text.hpp"
 #include "runtime/node/block_devices.hpp"
 #include "runtime/node/data_directory.hpp"
 #include "runtime/node/drive_records.hpp"
-#include "runtime/node/file_cache.hpp"
 
 namespace sd::dog {
 
@@ -34,28 +30,10 @@ std::string unit_of(JoinRole role) {
   return role == JoinRole::node ? "sheep" : "shepherd";
 }
 
-Endpoint peer_port(Endpoint client) {
-  ++client.port;
-  return client;
-}
-
-// Calls bind or connect on a new socket, and returns the address that the socket has then. The error is in errno.
-std::optional<Endpoint> try_socket(int type, const Endpoint& endpoint, int (*call)(int, const sockaddr*, socklen_t)) {
-  sockaddr_storage storage{};
-  socklen_t size = runtime::to_socket_address(endpoint, storage);
-  auto* address = reinterpret_cast<sockaddr*>(&storage);
-  runtime::OpenFile socket;
-  socket.fd = ::socket(storage.ss_family, type | SOCK_CLOEXEC, 0);
-  if (socket.fd < 0) return std::nullopt;
-  const int yes = 1;
-  ::setsockopt(socket.fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-  if (call(socket.fd, address, size) != 0 || ::getsockname(socket.fd, address, &size) != 0) return std::nullopt;
-  return runtime::from_socket_address(*address);
-}
-
 }  // namespace setup_steps
 
-Setup::Setup(const Options& options, const SetupArguments& arguments, client::Admission cluster)
+Setup::Setup(const Options& options, const SetupArguments& arguments, client::Admission cluster,
+             const AskToConnect& ask_to_connect)
     : arguments_(arguments),
       cluster_(std::move(cluster)),
       unit_(setup_steps::unit_of(cluster_.invitation.role)),
@@ -82,7 +60,7 @@ Setup::Setup(const Options& options, const SetupArguments& arguments, client::Ad
     check_history();
     choose_address();
     check_name();
-    check_ports();
+    check_ports(ask_to_connect);
     examine_drives();
   }
   plan_settings();
@@ -121,8 +99,8 @@ void Setup::choose_address() {
   if (const auto given = service_.value("port"); given && is_node)
     port = static_cast<std::uint16_t>(must(read_number(*given)));
   std::string text = service_.value(is_node ? "bind-addr" : "listen").value_or(arguments_.address);
-  if (text.empty() && !cluster_.nodes.empty())  // the one from which this machine reaches the cluster
-    if (const auto own = try_socket(SOCK_DGRAM, must(runtime::parse_address(cluster_.nodes.front(), {})), ::connect))
+  if (text.empty() && !cluster_.nodes.empty())
+    if (const auto own = own_address_towards(must(runtime::parse_address(cluster_.nodes.front(), {}))))
       text = address_text(*own);
   const auto guess = runtime::guess_address(runtime::own_addresses(), port, true);
   if (text.empty() && !guess)
@@ -143,22 +121,13 @@ void Setup::check_name() const {
                        fmt::format("a running node is called {} already; choose another --name", name));
 }
 
-// The other direction shows when the cluster connects: see await_member.
-void Setup::check_ports() const {
-  using namespace setup_steps;
-  constexpr int timeout_ms = 3000;
-  for (const Endpoint& own : {address_, peer_port(address_)})
-    if (!has_started_ && !try_socket(SOCK_STREAM, own, ::bind))
-      throw CommandError(exit_code::failed, fmt::format("cannot listen on {}: {}; nothing was changed", to_string(own),
-                                                        std::strerror(errno)));
-  for (const std::string& node : cluster_.nodes) {
-    const Endpoint other = must(runtime::parse_address(node, {}));
-    for (const Endpoint& port : {other, peer_port(other)})
-      if (other != address_ && !runtime::accepts_connections(port, timeout_ms))
-        throw CommandError(
-            exit_code::failed,
-            fmt::format("cannot connect to {}; open that port in the firewall. Nothing was changed", to_string(port)));
-  }
+void Setup::check_ports(const AskToConnect& ask_to_connect) const {
+  for (const std::string& node : cluster_.nodes)
+    if (const Endpoint other = must(runtime::parse_address(node, {})); other != address_) expect_node_ports_open(other);
+  if (has_started_) return;  // the service has the ports, and await_member names one that is closed
+  const std::string given = service_.value("advertise").value_or("");
+  const Endpoint advertised = given.empty() ? address_ : must(runtime::parse_address(given, address_.port));
+  expect_own_ports_open(address_, ask_to_connect ? std::function([&] { ask_to_connect(advertised); }) : nullptr);
 }
 
 // Once the node has started, the drives are its own.

@@ -1,6 +1,7 @@
 // Makes this machine a part of a cluster. All checks come before the first change, and every step can be repeated.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -19,9 +20,12 @@ struct SetupArguments {
 
 class Setup {
  public:
+  using AskToConnect = std::function<void(const Endpoint& own)>;
+
   // `cluster`: its id and nodes, and the role of this machine. The id is 0 for a new cluster. Throws if this machine
   // cannot take that role.
-  Setup(const Options& options, const SetupArguments& arguments, client::Admission cluster);
+  Setup(const Options& options, const SetupArguments& arguments, client::Admission cluster,
+        const AskToConnect& ask_to_connect = {});
 
   void print_plan() const;
   // Writes the files, and starts the service. An empty `key_file` keeps the key that is there, or makes one.
@@ -40,7 +44,7 @@ class Setup {
   void check_history();
   void choose_address();
   void check_name() const;
-  void check_ports() const;
+  void check_ports(const AskToConnect& ask_to_connect) const;
   void examine_drives();
   void plan_settings();
   void install_drives() const;

@@ -65,6 +65,19 @@ std::shared_ptr<const secure::Keys> keys_with(const secure::SharedKey& key) {
   return must(secure::Keys::load({fmt::format("/proc/self/fd/{}", file.fd), {}}));
 }
 
+client::ResponseResult call(const Options& options, const Token& token, const client::SdRequest& request) {
+  runtime::ClusterClientOptions settings{
+      .reply_timeout_ms = options.timeout_s * 1000, .keys = keys_with(token.key), .check_release = false};
+  for (const std::string& seed : token.seeds) settings.nodes.push_back(must(runtime::split_address(seed, {})));
+  const runtime::RetryPolicy retry{.timeout_ms = settings.reply_timeout_ms};
+  auto reply = runtime::ClusterClient(std::move(settings)).call(request, {}, retry);
+  if (!reply && reply.error().code) throw_rejection(*reply.error().code, reply.error().message);
+  if (!reply)
+    throw CommandError(exit_code::system,
+                       "no node of the token's cluster accepts a connection: " + reply.error().message);
+  return std::move(*reply);
+}
+
 }  // namespace token_format
 
 std::string token_text(const Token& token) {
@@ -94,21 +107,18 @@ Token parse_token(std::string_view text) {
 }
 
 client::Admission redeem(const Options& options, const Token& token, bool dry_run) {
-  runtime::ClusterClientOptions settings{
-      .reply_timeout_ms = options.timeout_s * 1000, .keys = token_format::keys_with(token.key), .check_release = false};
-  for (const std::string& seed : token.seeds) settings.nodes.push_back(must(runtime::split_address(seed, {})));
-  const runtime::RetryPolicy retry{.timeout_ms = settings.reply_timeout_ms};
   auto admission =
-      runtime::ClusterClient(std::move(settings)).report<client::Admission>(client::RedeemInvitation{dry_run}, retry);
-  if (!admission && admission.error().code) throw_rejection(*admission.error().code, admission.error().message);
-  if (!admission)
-    throw CommandError(exit_code::system,
-                       "no node of the token's cluster accepts a connection: " + admission.error().message);
+      runtime::decode_report<client::Admission>(token_format::call(options, token, client::RedeemInvitation{dry_run}));
+  if (!admission) throw CommandError(exit_code::system, "the cluster's reply to the token is invalid");
   if (admission->cluster != token.cluster)
     throw CommandError(exit_code::failed, "the token belongs to another cluster than the one at its addresses");
   if (!dry_run && admission->key_file.empty())
     throw CommandError(exit_code::failed, "the contacted node has no cluster key to pass on");
   return std::move(*admission);
+}
+
+void ask_to_connect(const Options& options, const Token& token, const Endpoint& address) {
+  token_format::call(options, token, client::ConnectBack{address.address, address.port});
 }
 
 std::string_view role_name(client::JoinRole role) {

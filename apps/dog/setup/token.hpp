@@ -20,6 +20,8 @@ std::string token_text(const Token& token);
 Token parse_token(std::string_view text);
 // Throws unless the token's own cluster accepts it. With `dry_run` the reply has no key.
 client::Admission redeem(const Options& options, const Token& token, bool dry_run);
+// See client::ConnectBack.
+void ask_to_connect(const Options& options, const Token& token, const Endpoint& address);
 
 std::string_view role_name(client::JoinRole role);
 

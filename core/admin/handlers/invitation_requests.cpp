@@ -62,17 +62,34 @@ void InvitationRequests::on(InvitationList& /*request*/) {
   call_.report(report);
 }
 
-void InvitationRequests::on(RedeemInvitation& request) {
-  if (!is_supported()) return;
+std::optional<InvitationEntry> InvitationRequests::own_invitation() {
+  if (!is_supported()) return std::nullopt;
   const cluster::State& state = call_.backend.state();
-  const auto found = std::ranges::find_if(state.invitations, [&](const auto& each) {
-    return call_.who.role == access::Role::token && id_text(each.first) == call_.who.name;
-  });
-  if (found == state.invitations.end() || found->second.has_expired({call_.backend.wall_s(), state.clock.uptime_ms}))
-    return call_.fail(SdError::not_found,
-                      "the token has expired or was revoked; create another with `dog cluster token` on a node");
-  const cluster::Invitee& invitee = found->second.invitee;
-  Admission admission{state.uuid, invitation_requests::entry_of(state, found->first, found->second)};
+  for (const auto& [id, invitation] : state.invitations)
+    if (call_.who.role == access::Role::token && id_text(id) == call_.who.name &&
+        !invitation.has_expired({call_.backend.wall_s(), state.clock.uptime_ms}))
+      return invitation_requests::entry_of(state, id, invitation);
+  call_.fail(SdError::not_found,
+             "the token has expired or was revoked; create another with `dog cluster token` on a node");
+  return std::nullopt;
+}
+
+void InvitationRequests::on(ConnectBack& request) {
+  const auto invitation = own_invitation();
+  if (!invitation) return;
+  if (invitation->role != JoinRole::node && invitation->role != JoinRole::witness)
+    return call_.unsupported("connecting to a machine that is no node or witness");
+  call_.backend.probe_port({request.address, request.port});
+  call_.backend.probe_port({request.address, static_cast<std::uint16_t>(request.port + 1)});
+  call_.done(Success{});
+}
+
+void InvitationRequests::on(RedeemInvitation& request) {
+  const auto invitation = own_invitation();
+  if (!invitation) return;
+  const cluster::State& state = call_.backend.state();
+  const cluster::Invitee& invitee = state.invitations.at(invitation->id).invitee;
+  Admission admission{state.uuid, *invitation};
   for (const auto& [id, member] : state.members) {
     if (member.up && !member.witness) admission.nodes.push_back(to_string(member.address));
     if (member.up) admission.names.push_back(member.labels.name);

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import time
 
 import nbd
@@ -49,6 +50,10 @@ def test_copies_of_old_data_rise_as_machines_join(hosts):
     assert status.startswith("HEALTHY   The VDI is served. 1 node may fail.\n")
     assert max(map(len, status.splitlines())) <= 80
     assert third.dog("cluster", "info")["min_copies"] == 2
+    frozen = int((first.prefix / "sheep.pid").read_text())
+    os.kill(frozen, signal.SIGSTOP)
+    assert [each["state"] for each in third.dog("drive", "list")][-2:] == ["used", "used"]
+    os.kill(frozen, signal.SIGCONT)
     first.stop()
     read = third.run("qemu-io", "-r", "-f", "raw", "-c", "read -P 7 0 32M", socket_uri(third, "vm@old"))
     assert read.returncode == 0 and "failed" not in read.stdout
@@ -88,6 +93,11 @@ def test_refusals_change_nothing_and_an_interrupted_command_is_repeated(hosts):
     second.dog("security", "key", second.prefix / "other.key")
     other_key = f"SHEEPDOG_CLUSTER_KEY={second.prefix}/other.key"
     assert second.run("env", other_key, *join, token, "--dry-run").returncode == 0
+    config = second.config / "sheep.conf"
+    config.write_bytes(before[config] + f'advertise = "{hosts[2].address}"\n'.encode())  # where nothing listens
+    closed = " and ".join(f"{second.address}:{second.ports[0] + offset}" for offset in range(2))
+    assert f"cannot connect to this machine at {closed}" in second.run(*join, token).stderr
+    config.write_bytes(before[config])
     assert second.files() == before and not (second.prefix / "sheep").exists()
     (second.prefix / "token").write_text(f"\ufeff{token[:70]}\r\n{token[70:]}\r\n")
     second.dog(*join[1:], "--token-file", second.prefix / "token")
