@@ -252,9 +252,11 @@ void Index::write_to_index(std::uint32_t index, const ObjectMap::Object& object,
   footprint_.write(index, context_.ops.insert(std::move(op)));
 }
 
-// What shows through the missing pieces stays in doubt.
+// An object whose entry is doubted may hide more of the ancestors than the entry says, so it only seems unused.
 void Index::drop(std::uint32_t index, std::uint64_t io) {
-  begin_drop(index, {Drop::Of::unused, io, {.doubted = has_own(index) && map_.object(index).doubted}});
+  const Drop unused{Drop::Of::unused, io, {}};
+  if (has_own(index) && map_.object(index).doubted) return end_drop(index, unused, Status::busy);
+  begin_drop(index, unused);
 }
 
 void Index::remove(std::uint32_t index) {

@@ -66,6 +66,15 @@ class Drill {
       }
   }
 
+  void trim_and_flush() {
+    insist(client::VdiDiscard{image_.name, 0, vdi().size});
+    insist(client::VdiFlush{image_.name});
+    for (Cell& cell : image_.cells) {
+      cell.history.push_back(0);
+      cell.on_flushed(0);
+    }
+  }
+
   // The first block of every object but the first. Some of the writes must be refused.
   void write_in_vain() {
     std::uint32_t refused = 0;
@@ -134,6 +143,15 @@ class Drill {
     insist(client::DeclareLoss{.drives = client::missing_drives(state()), .damaged = damaged});
   }
   void snapshot() { insist(client::VdiSnapshot{image_.name, "s"}); }
+  // The VDI's entry becomes a hidden one, whose owner frees what no child reads.
+  void hide_entry() {
+    insist(client::VdiSnapshot{image_.name, "gone"});
+    insist(client::VdiDelete{image_.name + "@gone", false, 0});
+    stage_.pass(seconds(10));
+  }
+  MachineId index_holder() {
+    return first_holder([this](Oid oid) { return oid == Oid::index_object(vdi().vid, 0); });
+  }
   void drain(const Nodes& nodes) {
     for (const MachineId each : nodes) insist(client::NodeDrain{ids_[each], true});
     stage_.pass(seconds(10));
@@ -377,6 +395,33 @@ TEST(LostIndex, AFirstWriteThatWaitsDestroysNoStripThatReturns) {
     drill.expect_right({0});
     return drill.result();
   });
+}
+
+// Only the lost index says that the empty objects hide the snapshot. It returns without being a witness if `third` had
+// taken its place for a while.
+TEST(LostIndex, OneThatReturnsRestoresATrimAlthoughItsEntryIsHiddenSince) {
+  for (MachineId third = 0; third < 5; ++third) {
+    Drill drill({.objects = 6});
+    drill.write({0});
+    drill.snapshot();
+    drill.write({0});
+    drill.set_grace(7000);
+    const MachineId outdated = drill.index_holder();
+    drill.kill({outdated});
+    const MachineId current = drill.index_holder();
+    if (third == outdated || third == current) continue;
+    drill.trim_and_flush();
+    drill.kill({current});
+    drill.start({outdated});
+    drill.kill({third});
+    drill.declare({current, third});
+    drill.rest();
+    drill.hide_entry();
+    drill.start({current, third});
+    drill.rest();
+    drill.expect_right({0});
+    EXPECT_EQ(drill.result(), "") << third;
+  }
 }
 
 TEST(LostIndex, ASecondLossDoesNotEndTheRecordOfTheFirst) {
