@@ -135,6 +135,7 @@ void Reclaim::tick(Time now, Effects& out) {
   if (now < next_) return;
   if (stage_ == Stage::resting) {
     began_ = now;
+    as_of_ = state_.applied;
     at_ = 0;
     shared_ = dropped_ = false;
     if (state_.level >= layers_level) {
@@ -145,6 +146,8 @@ void Reclaim::tick(Time now, Effects& out) {
       list(now, out);
     }
   }
+  // Lost data may have come back to an entry that the pass found empty.
+  if (stage_ == Stage::releasing && entry()->revised_at > as_of_) return rest(now);
   if (stage_ == Stage::releasing) {
     out.release = true;
     next_ = now + repeat_reclaim_after;

@@ -76,6 +76,7 @@ class Reclaim {
   std::optional<BlockPass> pass_;
   BlockPass::Memory memory_;
   std::uint64_t passes_ = 0;
+  std::uint64_t as_of_ = 0;       // the log index at which this pass began
   std::uint64_t generation_ = 0;  // in which the heirs were asked
   std::vector<Question> waiting_;
   std::uint64_t at_ = 0, count_ = 0;  // data objects being looked at

@@ -424,6 +424,28 @@ TEST(LostIndex, OneThatReturnsRestoresATrimAlthoughItsEntryIsHiddenSince) {
   }
 }
 
+// The entry has only a tombstone, in an index whose other replica is `absent`. It seems empty until that returns.
+TEST(LostIndex, AHiddenEntryIsNotReleasedWithWhatHasComeBack) {
+  for (MachineId absent = 0; absent < 5; ++absent) {
+    Drill drill({.objects = 1});
+    drill.write({0});
+    drill.snapshot();
+    drill.kill({absent});
+    drill.trim_and_flush();
+    const MachineId current = drill.index_holder();
+    drill.kill({current});
+    drill.start({absent});
+    drill.declare({current});
+    drill.rest();
+    drill.hide_entry();
+    drill.start({current});
+    drill.rest();
+    drill.rest();  // a release is proposed every second
+    drill.expect_right({0});
+    EXPECT_EQ(drill.result(), "") << absent;
+  }
+}
+
 TEST(LostIndex, ASecondLossDoesNotEndTheRecordOfTheFirst) {
   Drill drill({.nodes = 7, .copies = 1});
   drill.write({0});
