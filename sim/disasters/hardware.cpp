@@ -202,6 +202,7 @@ void Hardware::replace(MachineId node) {
   }
   its.die(true);
   its.wipe();
+  its.disk.config.capacity = stage_.plan.cluster.disk.capacity;  // the old machine may have been full
   for (std::uint8_t number = 0; number < its.drives(); ++number) {
     its.disk.reconnect(number);
     drives_.erase({node, number});
