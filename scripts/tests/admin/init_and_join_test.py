@@ -35,6 +35,17 @@ def wait_healthy(host, nodes):
     host.dog("cluster", "wait", "healthy", "--nodes", nodes, "--for", 60)
 
 
+def drive_states_while_frozen(frozen, other):
+    """The frozen node has no row if the others notice it before `dog` asks."""
+    wait_healthy(other, 3)
+    pid = int((frozen.prefix / "sheep.pid").read_text())
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        return [each["state"] for each in other.dog("drive", "list")]
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
 def test_copies_of_old_data_rise_as_machines_join(hosts):
     first, second, third = hosts[:3]
     first.init()
@@ -50,10 +61,8 @@ def test_copies_of_old_data_rise_as_machines_join(hosts):
     assert status.startswith("HEALTHY   The VDI is served. 1 node may fail.\n")
     assert max(map(len, status.splitlines())) <= 80
     assert third.dog("cluster", "info")["min_copies"] == 2
-    frozen = int((first.prefix / "sheep.pid").read_text())
-    os.kill(frozen, signal.SIGSTOP)
-    assert [each["state"] for each in third.dog("drive", "list")][-2:] == ["used", "used"]
-    os.kill(frozen, signal.SIGCONT)
+    wait_until("a silent node", lambda: drive_states_while_frozen(first, third) == ["unknown", "used", "used"])
+    wait_healthy(first, 3)
     first.stop()
     read = third.run("qemu-io", "-r", "-f", "raw", "-c", "read -P 7 0 32M", socket_uri(third, "vm@old"))
     assert read.returncode == 0 and "failed" not in read.stdout
