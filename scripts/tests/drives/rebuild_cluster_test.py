@@ -37,7 +37,7 @@ def contents(node, name):
     return {bytes(client.pread(8192, offset)) for offset in range(0, SIZE, OBJECT)}
 
 
-def s3(port, method, path, body=b""):
+def request(port, method, path, body=b""):
     connection = http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)
     try:
         connection.request(method, path, body)
@@ -66,8 +66,8 @@ def test_vdis_snapshots_and_a_bucket_come_back(cluster, count, store):
     write(first, "vm", old)
     first.dog("vdi", "snapshot", "vm", "-s", "monday")
     write(first, "vm", new)
-    wait_until("the bucket", lambda: s3(port, "PUT", "/box") is not None)
-    assert s3(port, "PUT", "/box/photo", photo) is not None
+    wait_until("the bucket", lambda: request(port, "PUT", "/box") is not None)
+    assert request(port, "PUT", "/box/photo", photo) is not None
     cluster.kill()
     for node in nodes:
         shutil.rmtree(node.directory)
@@ -83,7 +83,7 @@ def test_vdis_snapshots_and_a_bucket_come_back(cluster, count, store):
     def check():
         assert contents(last, "vm@monday") == {old}
         assert contents(last, "vm") == {new + old[4096:]}
-        wait_until("the S3 object", lambda: s3(port, "GET", "/box/photo") == photo)
+        wait_until("the S3 object", lambda: request(port, "GET", "/box/photo") == photo)
         assert last.dog("vdi", "loss") == []
 
     check()
@@ -121,9 +121,9 @@ def test_a_bucket_is_not_served_from_an_older_catalog_and_comes_back_with_its_dr
     port, drives = cluster.ports[20], [cluster.directory / name for name in ("good", "dead")]
     options = ["--disks-only", "--disk", drives[0], "--disk", drives[1], "--http-anonymous", "--http-port", port]
     node, = cluster.start(1, *LIGHT, each=[options])
-    wait_until("the bucket", lambda: s3(port, "PUT", "/box") is not None)
+    wait_until("the bucket", lambda: request(port, "PUT", "/box") is not None)
     photos = {f"/box/{number}": os.urandom(100_000) for number in range(12)}
-    assert all(s3(port, "PUT", path, photo) is not None for path, photo in photos.items())
+    assert all(request(port, "PUT", path, photo) is not None for path, photo in photos.items())
     node.kill()
     if not list(drives[1].rglob("00??????00004000")):  # the first pages of the catalog
         drives.reverse()
@@ -135,7 +135,7 @@ def test_a_bucket_is_not_served_from_an_older_catalog_and_comes_back_with_its_dr
     wait_for_finding(node, "is not served")
     assert node.run_dog("vdi", "read", ".http.catalog", 0, 4096).returncode != 0
     node.dog("vdi", "loss", "--acknowledge", "--all", "--yes")
-    wait_until("the bucket", lambda: all(s3(port, "GET", path) == photo for path, photo in photos.items()))
+    wait_until("the bucket", lambda: all(request(port, "GET", path) == photo for path, photo in photos.items()))
     node.dog("catalog", "check")
 
 
@@ -159,6 +159,18 @@ def test_a_drive_that_was_left_out_is_taken_back_without_a_loss(cluster):
     assert contents(node, "vm") == {OLD}
 
 
+def empty_the_journal(node, metrics_port):
+    """Its replay would bring back the files that a test deletes."""
+    def is_empty():
+        page = request(metrics_port, "GET", "/metrics") or b""
+        return b"\nsheepdog_journal_used_bytes 0\n" in page and b"\nsheepdog_journal_bytes 0\n" not in page
+
+    node.options += ["--metrics-port", metrics_port]
+    node.start()
+    wait_until("a checkpoint", is_empty)
+    node.kill()
+
+
 def keep_an_outdated_log(cluster):
     """Two nodes take a snapshot and write on, and are lost. The third goes on. One of the two has its drive left."""
     each = [["--disks-only", "--disk", cluster.directory / f"drive{index}"] for index in range(3)]
@@ -170,9 +182,7 @@ def keep_an_outdated_log(cluster):
     wait_until("a snapshot", lambda: rebuilt.run_dog("vdi", "snapshot", "vm", "-s", "late").returncode in (0, 3))
     write(rebuilt, "vm", LATE)
     cluster.kill()
-    rebuilt.start()  # this empties the drive's journal
-    wait_for_finding(rebuilt, "NO_MAJORITY")
-    rebuilt.kill()
+    empty_the_journal(rebuilt, cluster.ports[20])
     shutil.rmtree(rebuilt.directory)
     rebuilt.options += ["--rebuild-directory", "--seed", f"{HOST}:{outdated.port}"]
 
