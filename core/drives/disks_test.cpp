@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/sim_bug_list.hpp"
+#include "core/drives/set_aside.hpp"
 #include "core/store/testing/store_bench.hpp"
 
 namespace sd {
@@ -73,6 +74,26 @@ class Node {
         for (StoreDone& done : std::exchange(fx_.done, {})) disks_->mover().on_moving(now_, std::move(done), fx_);
       }
     }
+  }
+  // Sets the object's strips aside for a loss, and returns the strips whose remains speak for the node.
+  std::vector<std::uint8_t> set_aside() {
+    LossNote note;
+    note.fillable.set();
+    note.since = 1000;
+    disks::SetAside work({oid, note, tag_of(1)}, *disks_, *disks_, 1, pool_);
+    fx_.done.clear();
+    for (bool has_ended = work.start(now_, fx_); !has_ended;) {
+      run(*disks_);
+      for (StoreDone& done : std::exchange(fx_.done, {}))
+        if (disks_->ended(done)) has_ended = work.on_store(now_, std::move(done), fx_);
+    }
+    std::vector<std::uint8_t> strips = disks_->strips(oid.remains());
+    std::erase_if(strips, [&](std::uint8_t strip) {
+      disks_->query(now_, 1, {oid.remains(), strip}, fx_);
+      run(*disks_);
+      return RemainsNote::decode(fx_.done.back().note).holder == no_node;
+    });
+    return strips;
   }
   Version version_of(Oid object) {
     fx_.done.clear();
@@ -232,6 +253,17 @@ TEST(PlantedBugs, AMoveWithoutAFlushIsSeenAtOnce) {
   EXPECT_NE(node.violation(), "");
 }
 #endif
+
+TEST(Disks, OnlyTheCurrentStripOfANodeIsSetAsideInItsName) {
+  for (const std::uint8_t newer : {1, 2})
+    for (const bool is_marker : {false, true}) {
+      Node node;
+      node.write_alone(0, 1, 3 - newer);
+      node.write_alone(0, is_marker ? 0 : 2, newer, false, is_marker ? second : Version{});
+      node.start(1);
+      EXPECT_EQ(node.set_aside(), std::vector(is_marker ? 0 : 1, newer)) << +newer << is_marker;
+    }
+}
 
 }  // namespace disks_test
 }  // namespace sd

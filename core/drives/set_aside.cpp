@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "core/base/sim_bug.hpp"
+#include "core/drives/current_strip.hpp"
 
 namespace sd::disks {
 
@@ -32,6 +33,25 @@ ObjectKey SetAside::remains() const {
   return {order_.oid.remains(), static_cast<std::uint8_t>(original().strip + place * ObjectKey::strips_per_version)};
 }
 
+bool SetAside::start(Time now, StoreEffects& out) {
+  if (keys_.empty()) return true;
+  current_ = keys_.front();
+  if (keys_.size() == 1 || order_.holder == no_node) return look(now, out);
+  step_ = Step::surveying;
+  from_.query(now, ticket_, current_, out);
+  return false;
+}
+
+bool SetAside::on_surveyed(Time now, StoreDone&& done, StoreEffects& out) {
+  if (surveyed_ == 0 || is_more_current(done, source_)) {
+    source_ = std::move(done);
+    current_ = keys_[surveyed_];
+  }
+  if (++surveyed_ == keys_.size()) return look(now, out);
+  from_.query(now, ticket_, keys_[surveyed_], out);
+  return false;
+}
+
 bool SetAside::look(Time now, StoreEffects& out) {
   if (keys_.empty()) return true;
   step_ = Step::looking;
@@ -54,6 +74,7 @@ bool SetAside::on_store(Time now, StoreDone&& done, StoreEffects& out) {
   if (status_ != Status::ok && step_ > Step::reopening) from_.give_up_sync(original());
   if (status_ != Status::ok) return true;
   switch (step_) {
+    case Step::surveying: return on_surveyed(now, std::move(done), out);
     case Step::looking: return on_looked(now, std::move(done), out);
     case Step::describing: return compare(now, std::move(done), out);
     case Step::settling: return look(now, out);
@@ -61,8 +82,8 @@ bool SetAside::on_store(Time now, StoreDone&& done, StoreEffects& out) {
     case Step::clearing:
       step_ = Step::copying;
       source_.recent = {};
-      source_.note = RemainsNote{earlier_ == 0 && !is_partial_ ? order_.holder : no_node, order_.note.since,
-                                 LossNote::decode(source_.note), is_partial_}
+      source_.note = RemainsNote{earlier_ == 0 && !is_partial_ && original() == current_ ? order_.holder : no_node,
+                                 order_.note.since, LossNote::decode(source_.note), is_partial_}
                          .encode();
       copy_.emplace(ObjectCopy::Place{&from_, original()}, ObjectCopy::Place{&to_, remains()}, source_, ticket_, pool_,
                     ObjectCopy::OnDamage::carry_checksums);

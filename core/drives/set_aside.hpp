@@ -3,6 +3,8 @@
 //
 //   (looking -> [describing] -> comparing -> [clearing -> copying] -> [settling -> looking ... | removing]), per strip
 //
+// If the node has several strips, a survey first finds the current one. The others say nothing about what it has had.
+//
 // A strip that returns may lack this one's pending writes, so some versions before those are kept too.
 //
 // An incomplete original is never removed, because it shows that the node has missed writes. Its blocks are freed
@@ -36,7 +38,7 @@ class SetAside {
   SetAside(Order order, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool);
 
   // Both return true when it has ended.
-  bool start(Time now, StoreEffects& out) { return look(now, out); }
+  bool start(Time now, StoreEffects& out);
   bool on_store(Time now, StoreDone&& done, StoreEffects& out);
 
   [[nodiscard]] Status status() const { return status_; }
@@ -44,6 +46,7 @@ class SetAside {
 
  private:
   enum class Step : std::uint8_t {
+    surveying,
     looking,
     describing,
     settling,
@@ -58,6 +61,7 @@ class SetAside {
 
   [[nodiscard]] ObjectKey original() const { return keys_.back(); }
   [[nodiscard]] ObjectKey remains() const;
+  bool on_surveyed(Time now, StoreDone&& done, StoreEffects& out);
   bool look(Time now, StoreEffects& out);
   bool next_strip(Time now, StoreEffects& out);
   bool on_looked(Time now, StoreDone&& done, StoreEffects& out);
@@ -74,6 +78,8 @@ class SetAside {
   BufferPool& pool_;
   std::vector<ObjectKey> keys_;  // left to do; the last one is next
   Step step_ = Step::looking;
+  std::size_t surveyed_ = 0;
+  ObjectKey current_{};
   std::uint8_t earlier_ = 0;  // so many later versions of the strip will be kept
   Version next_version_;      // the first of those
   bool drops_rest_ = false;

@@ -6,6 +6,7 @@
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/drives/current_strip.hpp"
 #include "core/ec/geometry.hpp"
 #include "core/member/copying.hpp"
 #include "core/member/delta.hpp"
@@ -285,21 +286,13 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
   return true;
 }
 
-// A whole strip before one that is being made, and the newest before others: there is more than one only for a while,
-// when this member was given another than it had.
 bool Server::next_strip(std::uint64_t id, Served& served, StoreDone&& done) {
   const Request& r = served.request;
-  const auto counts = [](const StoreDone& d) {
-    return std::tuple(Context::is_here(d) && !d.info.incomplete, Context::newest(d));
-  };
   if (done.status != Status::ok) {
     answer(served, done.status, done);
     return true;
   }
-  const auto is_better = [&](const StoreDone& one, const StoreDone& other) {
-    return outranks(one, other) || (!outranks(other, one) && counts(other) < counts(one));
-  };
-  if (!served.best || is_better(done, *served.best)) {
+  if (!served.best || disks::is_more_current(done, *served.best)) {
     served.best = std::move(done);
     served.best_strip = served.strips.back();
   }

@@ -55,10 +55,15 @@ Salvage::Salvage(const LossNote& note, std::span<const Remains> remains, const e
   versions_.erase(std::ranges::unique(versions_).begin(), versions_.end());
 }
 
-// Remains from an earlier loss say nothing about the writes of this one.
+// Remains from an earlier loss say nothing about the writes of this one. Nor does a strip from a drive that was away
+// while its node continued with another.
 bool Salvage::is_vouched(const Remains& each) const {
-  return SD_BUG(any_copy_ends_loss) || (each.note.since == note_.since && each.note.own.since != note_.since &&
-                                        note_.awaited.vouch_for(each.note.holder, each.version));
+  const auto supersedes = [&](const Remains& other) {
+    return other.node == each.node && other.strip != each.strip && other.version > each.version;
+  };
+  return SD_BUG(any_copy_ends_loss) ||
+         (each.note.since == note_.since && each.note.own.since != note_.since &&
+          note_.awaited.vouch_for(each.note.holder, each.version) && std::ranges::none_of(remains_, supersedes));
 }
 
 bool Salvage::is_latest(Version version) const {

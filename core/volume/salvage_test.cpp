@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/ec/geometry.hpp"
+
 namespace sd::volume_detail {
 namespace salvage_test {
 
@@ -50,6 +52,22 @@ TEST_F(SalvageTest, ACopyFromAnEarlierLossFillsButDoesNotEndThisOne) {
   for (const bool of_entry : {false, true}) {
     note.of_entry = of_entry;
     EXPECT_EQ(fill_of(0), "a") << of_entry;
+  }
+}
+
+TEST_F(SalvageTest, AStripThatItsNodeHasReplacedByAnotherDoesNotEndTheLoss) {
+  const ec::Codec code(ec::policy_of(Redundancy{2, 1}));
+  constexpr NodeId data_node = 6;
+  Remains& data = add('a', at(2), at(2));
+  data.strip = 1;
+  data.note.holder = 7;
+  add('p', at(3), at(3)).strip = 3;
+  for (const NodeId parity_at : {data_node, data_node + 1}) {
+    remains.front().node = data_node;
+    remains.back().node = parity_at;
+    const auto found = Salvage(note, remains, &code, pool).block(0);
+    EXPECT_EQ(found.transform([](const SalvagedBlock& block) { return block.certain; }),
+              std::optional(parity_at != data_node));
   }
 }
 
