@@ -178,6 +178,9 @@
   X(salvage_skips_remains, "a salvage ignores the remains that the drive holds of an earlier loss")                   \
   X(excluded_copy_is_lost, "after a loss, recovery overwrites the blocks that an excluded replica has kept")          \
   X(first_write_meets_return, "the first write to a lost entry overwrites a copy that has returned while it waited")  \
+  X(zeros_need_index, "only the index shows that erasure-coded zeros hide a snapshot's data")                         \
+  X(drop_doubted_object, "a deleted snapshot drops an empty object although its index may have lost a trim")          \
+  X(release_refilled, "a deleted snapshot is released although lost data has come back to it")                        \
   X(footprint_stays, "an owner writes an entry of the index that the footprint in the log does not cover")            \
   X(copy_doubted_blocks, "a child copies blocks that may be older from its snapshot, and records nothing")            \
   X(conversion_drops_loss, "a conversion copies blocks that may be older, and the record of them goes")               \

@@ -23,6 +23,18 @@ bool changes_note(const Object& object, const Op& op) {
   return object.oid.is_data() && op.kind != Op::Kind::verify && (object.note || op.change);
 }
 
+bool concerns_loss(const Op& op) {
+  const auto* marks = op.change ? std::get_if<AddMarks>(&op.change->what) : nullptr;
+  return op.change && (!marks || marks->older.any());
+}
+
+// Writes that are being prepared get their versions in any order. They do not overlap, so pins alone do not mind.
+bool needs_order(const Context& context, const Object& object, const Op& op) {
+  const LossNote& note = of(object);
+  return concerns_loss(op) || (note.unreadable | note.older | note.fillable | note.damaged).any() ||
+         std::ranges::any_of(object.preparing, [&](std::uint64_t id) { return concerns_loss(*context.ops.find(id)); });
+}
+
 // Only the audit's own result can shrink the record under its writes.
 bool is_recorded(Context& context, const Object& object, NoteChange& change) {
   const auto* replace = std::get_if<ReplaceNote>(&change.what);
@@ -60,7 +72,7 @@ AddMarks& marks_of(Op& write) {
 
 std::optional<Status> admit_write(Context& context, const Object& object, Op& op) {
   if (!changes_note(object, op)) return Status::ok;
-  if (!object.preparing.empty()) return {};  // those get their versions in any order
+  if (!object.preparing.empty() && needs_order(context, object, op)) return {};
   if (const auto* replace = op.change ? std::get_if<ReplaceNote>(&op.change->what) : nullptr) {
     const bool differs = replace->expected != of(object) && !(replace->expected.empty() && !object.note);
     if (differs || replace->expected_version.value_or(object.version) != object.version) return Status::behind;

@@ -147,7 +147,7 @@ void Reclaim::tick(Time now, Effects& out) {
     }
   }
   // Lost data may have come back to an entry that the pass found empty.
-  if (stage_ == Stage::releasing && entry()->revised_at > as_of_) return rest(now);
+  if (stage_ == Stage::releasing && entry()->revised_at > as_of_ && !SD_BUG(release_refilled)) return rest(now);
   if (stage_ == Stage::releasing) {
     out.release = true;
     next_ = now + repeat_reclaim_after;

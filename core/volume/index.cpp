@@ -7,6 +7,7 @@
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/cluster/sources.hpp"
 #include "core/replication/notes.hpp"
 
 namespace sd::volume_detail {
@@ -148,6 +149,20 @@ void Index::avoid_copy(Op& op) const {
   if (zeros.any()) replication::notes::marks_of(op).pinned |= zeros;
 }
 
+// Strips do not tell zeros from holes. In a present piece the index does, but the zeros must outlast its loss.
+void Index::pin_zeros(Op& op) const {
+  if (op.kind != Op::Kind::write || !context_.code || !takes_blocks() || !ancestors_.any() ||
+      context_.state.level < disasters_level || SD_BUG(zeros_need_index))
+    return;
+  Blocks zeros = blocks_zeroed_by(op.offset, op.payload.front());
+  if (zeros.none()) return;
+  const std::uint64_t inherited =
+      cluster::bytes_in_object(context_.state.find(context_.vid)->inherited, op.cause.entry);
+  zeros &= blocks_touched(0, static_cast<std::uint32_t>(inherited)) &
+           ~blocks_of(shared(op.cause.entry, op.offset, op.length));
+  if (zeros.any()) replication::notes::marks_of(op).pinned |= zeros;
+}
+
 // Those that must be present before the operation runs.
 Pieces Index::pieces_needed(const Op& op) const {
   if (op.kind != Op::Kind::write || !takes_blocks() || op.needs_pieces) return pieces_touched(op.offset, op.length);
@@ -255,7 +270,8 @@ void Index::write_to_index(std::uint32_t index, const ObjectMap::Object& object,
 // An object whose entry is doubted may hide more of the ancestors than the entry says, so it only seems unused.
 void Index::drop(std::uint32_t index, std::uint64_t io) {
   const Drop unused{Drop::Of::unused, io, {}};
-  if (has_own(index) && map_.object(index).doubted) return end_drop(index, unused, Status::busy);
+  if (has_own(index) && map_.object(index).doubted && !SD_BUG(drop_doubted_object))
+    return end_drop(index, unused, Status::busy);
   begin_drop(index, unused);
 }
 

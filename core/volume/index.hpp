@@ -59,6 +59,8 @@ class Index final : private CopyUps::Host {
   bool keeps_sharing(std::uint32_t index) const;
   // Prepares a write or trim in missing pieces to do without a copy, if the object keeps sharing.
   void avoid_copy(replication::Op& op) const;
+  // For a write that is about to run: marks its blocks of zeros in the object's note, if a rebuilt index needs that.
+  void pin_zeros(replication::Op& op) const;
   // True if every object that the ObjectLog knows is the VDI's own, whole and named by the index.
   bool names_all_known() const { return !ancestors_.any() && !has_tombstones_; }
   // Of the range within this object: the pieces that are an ancestor's, who is source().

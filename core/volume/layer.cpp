@@ -16,6 +16,16 @@ Blocks blocks_of_zeros(std::uint32_t offset, const Slice& data) {
   return zeros;
 }
 
+Blocks blocks_zeroed_by(std::uint32_t offset, const Slice& data) {
+  using limits::block_size;
+  Blocks zeros;
+  for (std::size_t at = 0, length = 0; at < data.size(); at += length) {
+    length = std::min(block_size - (offset + at) % block_size, data.size() - at);
+    if (is_zero(data.bytes().subspan(at, length))) zeros.set((offset + at) / block_size);
+  }
+  return zeros;
+}
+
 Blocks blocks_of(Pieces pieces) {
   if (pieces == ~Pieces{0}) return ~Blocks{};
   Blocks blocks;

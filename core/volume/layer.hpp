@@ -13,6 +13,8 @@ inline constexpr std::uint32_t blocks_per_piece = limits::piece_size / limits::b
 
 // The whole blocks of zeros in `data`, which begins at `offset` of its object.
 Blocks blocks_of_zeros(std::uint32_t offset, const Slice& data);
+// Likewise, and the blocks at its ends of which it has a part that is all zeros.
+Blocks blocks_zeroed_by(std::uint32_t offset, const Slice& data);
 Blocks blocks_of(Pieces pieces);
 // The pieces that contain any of the blocks.
 Pieces pieces_of(const Blocks& blocks);

@@ -319,6 +319,7 @@ void Volume::admit(std::uint64_t id) {
   if (shared != 0) index_.avoid_copy(op);
   if (index_.has_own(index) && (shared == 0 || (op.kind == Op::Kind::write && index_.may_write(op)))) {
     if (ancestors_.any() && entry_barrier_.holds_back(id, op)) return;
+    index_.pin_zeros(op);
     if (shared == 0 || !partial_writes_.begin(id, op)) objects_.enqueue(objects_.get(oid), id);
     return;
   }

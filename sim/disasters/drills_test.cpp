@@ -66,6 +66,18 @@ class Drill {
       }
   }
 
+  // Blocks 0 and 1 of the first object. The first of them takes two writes.
+  void write_zeros() {
+    for (const auto& [first, count] : {std::pair(0U, 1U), {1, 3}}) {
+      for (Cell& cell : std::span(image_.cells).subspan(first, count)) {
+        cell.history.push_back(0);
+        cell.on_flushed(0);
+      }
+      insist(client::VdiWrite{image_.name, offset_of(first), true, {}},
+             std::string(std::size_t{count} * cell_bytes, '\0'));
+    }
+  }
+
   void trim_and_flush() {
     insist(client::VdiDiscard{image_.name, 0, vdi().size});
     insist(client::VdiFlush{image_.name});
@@ -400,50 +412,74 @@ TEST(LostIndex, AFirstWriteThatWaitsDestroysNoStripThatReturns) {
 // Only the lost index says that the empty objects hide the snapshot. It returns without being a witness if `third` had
 // taken its place for a while.
 TEST(LostIndex, OneThatReturnsRestoresATrimAlthoughItsEntryIsHiddenSince) {
-  for (MachineId third = 0; third < 5; ++third) {
-    Drill drill({.objects = 6});
-    drill.write({0});
-    drill.snapshot();
-    drill.write({0});
-    drill.set_grace(7000);
-    const MachineId outdated = drill.index_holder();
-    drill.kill({outdated});
-    const MachineId current = drill.index_holder();
-    if (third == outdated || third == current) continue;
-    drill.trim_and_flush();
-    drill.kill({current});
-    drill.start({outdated});
-    drill.kill({third});
-    drill.declare({current, third});
-    drill.rest();
-    drill.hide_entry();
-    drill.start({current, third});
-    drill.rest();
-    drill.expect_right({0});
-    EXPECT_EQ(drill.result(), "") << third;
-  }
+  expect_only_with_bug(SimBug::drop_doubted_object, []() -> std::string {
+    for (MachineId third = 0; third < 5; ++third) {
+      Drill drill({.objects = 6});
+      drill.write({0});
+      drill.snapshot();
+      drill.write({0});
+      drill.set_grace(7000);
+      const MachineId outdated = drill.index_holder();
+      drill.kill({outdated});
+      const MachineId current = drill.index_holder();
+      if (third == outdated || third == current) continue;
+      drill.trim_and_flush();
+      drill.kill({current});
+      drill.start({outdated});
+      drill.kill({third});
+      drill.declare({current, third});
+      drill.rest();
+      drill.hide_entry();
+      drill.start({current, third});
+      drill.rest();
+      drill.expect_right({0});
+      if (!drill.result().empty()) return drill.result();
+    }
+    return {};
+  });
 }
 
 // The entry has only a tombstone, in an index whose other replica is `absent`. It seems empty until that returns.
 TEST(LostIndex, AHiddenEntryIsNotReleasedWithWhatHasComeBack) {
-  for (MachineId absent = 0; absent < 5; ++absent) {
-    Drill drill({.objects = 1});
-    drill.write({0});
+  expect_only_with_bug(SimBug::release_refilled, []() -> std::string {
+    for (MachineId absent = 0; absent < 5; ++absent) {
+      Drill drill({.objects = 1});
+      drill.write({0});
+      drill.snapshot();
+      drill.kill({absent});
+      drill.trim_and_flush();
+      const MachineId current = drill.index_holder();
+      drill.kill({current});
+      drill.start({absent});
+      drill.declare({current});
+      drill.rest();
+      drill.hide_entry();
+      drill.start({current});
+      drill.rest();
+      drill.rest();  // a release is proposed every second
+      drill.expect_right({0});
+      if (!drill.result().empty()) return drill.result();
+    }
+    return {};
+  });
+}
+
+TEST(LostIndex, ErasureCodedZerosStillHideTheSnapshot) {
+  expect_only_with_bug(SimBug::zeros_need_index, [] {
+    Drill drill({.nodes = 7, .data_strips = 2, .objects = 1});
+    drill.write({0, 1, 2});
     drill.snapshot();
-    drill.kill({absent});
-    drill.trim_and_flush();
-    const MachineId current = drill.index_holder();
-    drill.kill({current});
-    drill.start({absent});
-    drill.declare({current});
+    drill.write_zeros();
+    Nodes holders;
+    while (holders.size() < 2) {
+      holders.push_back(drill.index_holder());
+      drill.kill({holders.back()});
+    }
+    drill.declare(holders);
     drill.rest();
-    drill.hide_entry();
-    drill.start({current});
-    drill.rest();
-    drill.rest();  // a release is proposed every second
-    drill.expect_right({0});
-    EXPECT_EQ(drill.result(), "") << absent;
-  }
+    drill.expect_right({0, 1, 2});
+    return drill.result();
+  });
 }
 
 TEST(LostIndex, ASecondLossDoesNotEndTheRecordOfTheFirst) {
