@@ -146,7 +146,7 @@ constexpr Steering of_two_clusters[] = {
 
 constexpr std::string_view small_disaster =
     "coded=0 drives=0 extents=0 shards=0 snapshots=0 conversions=0 full_drives=0 restarts=0 majority=0 directories=0 "
-    "returns=1 twice=0 hasty=1";
+    "returns=1 twice=0 hasty=1 trims=0";
 
 constexpr Steering of_disasters[] = {
     {SimBug::old_copy_outranks_marker, "drives=1 full_drives=1 hasty=0"},
@@ -159,6 +159,7 @@ constexpr Steering of_disasters[] = {
     {SimBug::fill_over_new_write, "returns=1"},
     {SimBug::any_copy_ends_loss, "twice=1"},
     {SimBug::copy_doubted_blocks, "snapshots=1 conversions=1"},
+    {SimBug::zeros_need_index, "coded=1 snapshots=1 returns=0"},
     {SimBug::conversion_drops_loss, "conversions=1"},
     {SimBug::old_log_is_current, "majority=1 returns=0"},
 };

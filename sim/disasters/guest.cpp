@@ -26,8 +26,11 @@ Guest::Change Guest::draw() {
   const auto [first, end] = stage_.any_of(guests::runs);
   const std::size_t unit = stage_.one_in(12) ? 1 : 2;
   const std::size_t from = first + unit * stage_.below((end - first) / unit);
-  const Kind kind = stage_.one_in(4) ? static_cast<Kind>(stage_.below(4)) : Kind::flushed;
-  if (kind == Kind::trim && stage_.one_in(4)) return {image, object, object + cells_per_object, kind};
+  const Kind kind = stage_.plan.trims && stage_.one_in(2) ? Kind::trim
+                    : stage_.one_in(4)                    ? static_cast<Kind>(stage_.below(4))
+                                                          : Kind::flushed;
+  if (kind == Kind::trim && stage_.one_in(stage_.plan.trims ? 2 : 4))
+    return {image, object, object + cells_per_object, kind};
   return {image, object + from, object + from + unit * (1 + stage_.below((end - from) / unit)), kind};
 }
 
@@ -65,7 +68,7 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
   stage_.trace("guest", "changes cells " + std::to_string(change.first) + " to " + std::to_string(change.end - 1) +
                             " of " + name + ", kind " + std::to_string(static_cast<int>(change.kind)) +
                             ", last stamp " + std::to_string(cells.back().history.back()));
-  const auto on_reply = [=, this, sent = stage_.now,
+  const auto on_reply = [=, this, &machine, sent = stage_.now,
                          declared_at = stage_.main().state().declared_at](const Reply& reply) {
     const bool ok = error_of(reply).empty();
     if (!ok) stage_.trace("guest", error_of(reply));
@@ -87,6 +90,8 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
       // may have been destroyed before its reply arrived.
       if ((!ok && has_met_disaster) || last_failure >= sent) cell.may_be_lost = true;
     }
+    if (ok && change.kind == Kind::trim && machine.running() && !stage_.one_in(3))
+      return flush_trim(machine, change, sent, done);
     done(ok);
   };
   if (change.kind != Kind::trim)
@@ -94,6 +99,19 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
                               data);
   const std::uint64_t length = cells.size() == cells_per_object ? limits::object_size : data.size();
   stage_.main().send(machine, client::VdiDiscard{name, offset, length}, on_reply);
+}
+
+// The flush has its own connection, so it does not report a trim that a failure has undone meanwhile.
+void Guest::flush_trim(const NodeMachine& machine, const Change& change, Time sent,
+                       const std::function<void(bool)>& done) {
+  stage_.main().send(machine, client::VdiFlush{change.image->name}, [=, this](const Reply& reply) {
+    if (error_of(reply).empty() && std::max(last_failure, last_restart) < sent) {
+      stage_.trace("guest", "the trim is flushed");
+      for (Cell& cell : std::span(change.image->cells).subspan(change.first, change.end - change.first))
+        cell.on_trim_flushed();
+    }
+    done(true);
+  });
 }
 
 bool Guest::fill(Image& image, std::uint32_t first, std::uint32_t end) {

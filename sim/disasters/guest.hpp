@@ -21,7 +21,7 @@ class Guest {
   [[nodiscard]] std::uint64_t writes() const { return writes_; }
 
   bool has_met_disaster = false;
-  Time last_failure = 0;
+  Time last_failure = 0, last_restart = 0;
 
  private:
   enum class Kind : std::uint8_t { flushed, unflushed, zeros, trim };
@@ -34,6 +34,7 @@ class Guest {
   void next();
   Change draw();
   void send(const NodeMachine& machine, const Change& change, const std::function<void(bool)>& done);
+  void flush_trim(const NodeMachine& machine, const Change& change, Time sent, const std::function<void(bool)>& done);
 
   Stage& stage_;
   Images& images_;

@@ -131,6 +131,7 @@ void Hardware::restart_one() {
   const bool by_power = stage_.one_in(3);
   if (by_power) assess();
   victim.die(by_power);
+  guest_.last_restart = stage_.now;
   if (by_power) assess();
   stage_.pass(milliseconds(stage_.below(1500)));
   victim.start();

@@ -28,7 +28,14 @@ bool Cell::has_been(Stamp stamp) const { return std::ranges::count(history, stam
 void Cell::on_flushed(Vid entry) {
   flushed = history.size() - 1;
   flushed_in = entry;
-  may_be_lost = needs_witness = may_be_hidden = false;
+  is_hole = may_be_lost = needs_witness = may_be_hidden = false;
+}
+
+// A hole says nothing without the index.
+void Cell::on_trim_flushed() {
+  flushed = history.size() - 1;
+  is_hole = true;
+  may_be_lost = may_be_lost || has_lost_base;
 }
 
 }  // namespace sd::sim::disasters

@@ -32,15 +32,18 @@ struct Cell {
   std::vector<Stamp> history{0};  // every write, in order
   std::size_t flushed = 0;        // position of the newest flushed one
   std::vector<Stamp> late;        // writes without a reply, which may still happen
-  Vid flushed_in = 0;             // the entry that took it
+  Vid flushed_in = 0;             // the entry that took the newest flushed write of data
+  bool is_hole = false;           // a trim was flushed since
   // By what is physically left: see remnants.hpp.
   bool may_be_lost = false;
   bool needs_witness = false;  // only an index or a hole on a drive that is away shows its contents
   bool may_be_hidden = false;  // by an object that an index names, and that no replica stores
+  bool has_lost_base = false;  // an index or object that it may need was absent at some time, so a trim may not last
 
   [[nodiscard]] bool is_right(Stamp stamp) const;
   [[nodiscard]] bool has_been(Stamp stamp) const;
   void on_flushed(Vid entry);  // the last write
+  void on_trim_flushed();
 };
 
 struct Image {

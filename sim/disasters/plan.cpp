@@ -26,6 +26,7 @@ constexpr std::array switches{Switch{"coded", &Plan::coded, 35},
                               Switch{"twice", &Plan::twice, 15},
                               Switch{"hasty", &Plan::hasty, 70},
                               Switch{"huge", &Plan::huge, 5},
+                              Switch{"trims", &Plan::trims, 20},
                               Switch{"mirror", &Plan::mirror, 0}};
 
 std::string word_of(const Switch& each, bool on) { return std::string(each.name) + (on ? "=1" : "=0"); }

@@ -24,6 +24,7 @@ struct Plan {
   bool twice = false;        // a second disaster follows
   bool hasty = false;        // the operator gives up data before trying the other remedies
   bool huge = false;         // the VDIs have 4 TB, of which guests use the beginning
+  bool trims = false;        // guests trim much, and snapshots are often deleted at once
   bool mirror = false;       // a second cluster receives a VDI, which is also backed up. Never drawn
 };
 

@@ -150,12 +150,6 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
         const bool is_parity = copy.strip > vdi->redundancy(Oid::data(vdi->vid, index)).data;
         return !is_parity && !destroyed.contains(copy.drive) && copy.stamps.contains(cell.history[cell.flushed]);
       };
-      const auto own = copies.find(Oid::data(vdi->vid, index));
-      // A later trim has made it a hole, which only the index tells from a snapshot's block.
-      const bool is_trimmed = std::ranges::count(std::span(cell.history).subspan(cell.flushed + 1), 0) > 0;
-      if (!is_trimmed && cell.flushed_in == vdi->vid && vdi->successor == 0 && own != copies.end() &&
-          std::ranges::any_of(own->second, has_stamp))
-        continue;
       // Without an index, nothing shows that an object was never written.
       const auto can_be_read = [&](const std::set<Drive>& without) {
         return std::ranges::all_of(entries_read_by(state, *vdi), [&](const cluster::Vdi* entry) {
@@ -164,6 +158,16 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
                  is_intact(*entry, Oid::data(entry->vid, index), copies, without);
         });
       };
+      cell.has_lost_base = cell.has_lost_base || !can_be_read(absent);
+      const auto own = copies.find(Oid::data(vdi->vid, index));
+      // A later trim has made it a hole, which only the index tells from a snapshot's block.
+      const bool is_trimmed =
+          cell.is_hole || std::ranges::count(std::span(cell.history).subspan(cell.flushed + 1), 0) > 0;
+      // Zeros have no stamp by which a part of an object could be recognized.
+      if (!is_trimmed && cell.flushed_in == vdi->vid && vdi->successor == 0 && own != copies.end() &&
+          (cell.history[cell.flushed] == 0 ? is_intact(*vdi, own->first, copies, absent)
+                                           : std::ranges::any_of(own->second, has_stamp)))
+        continue;
       cell.may_be_lost = cell.may_be_lost || !can_be_read(destroyed);
       cell.needs_witness = cell.needs_witness || !can_be_read(absent);
     }

@@ -81,6 +81,15 @@ class Run {
     if (error_of(reply).empty() && images_.size() < 5) images_.push_back({name, images_.front().cells});
   }
 
+  // The owner of a deleted snapshot frees what it takes for unused, also while a node is away.
+  void hide_entry() {
+    guest_.pause();
+    const std::string tag = "s" + std::to_string(++snapshots_);
+    stage_.trace("run", "takes and deletes a@" + tag);
+    if (error_of(stage_.call(client::VdiSnapshot{"a", tag})).empty())
+      stage_.call(client::VdiDelete{"a@" + tag, false, 0});
+  }
+
   // --- The disaster
 
   void strike() {
@@ -108,10 +117,12 @@ class Run {
     trace_losses();
     if (stage_.plan.restarts && stage_.one_in(6)) hardware_.restart_one();
     if (stage_.one_in(5)) protect();
+    // A log that is replaced may not have the snapshot.
+    const bool takes_snapshots = stage_.plan.snapshots && !stage_.plan.majority;
+    if (takes_snapshots && stage_.one_in(stage_.plan.trims ? 3 : 24)) hide_entry();
     if (!stage_.one_in(4)) return;
     guest_.pause();
-    // A log that is replaced may not have the snapshot.
-    if (stage_.plan.snapshots && !stage_.plan.majority && stage_.one_in(2)) change_snapshots();
+    if (takes_snapshots && stage_.one_in(2)) change_snapshots();
     if (stage_.plan.conversions && !stage_.plan.mirror && stage_.one_in(3))
       stage_.call(client::VdiFlatten{"a", stage_.plan.objects});
     read_and_check(stage_, stage_.any_of(images_));
