@@ -57,10 +57,14 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
   std::string data;
   for (Cell& cell : cells)
     data += bytes_of(cell.history.emplace_back(change.kind < Kind::zeros ? ++last_stamp_ << 8 | 0x5a : 0));
-  // Nobody can tell which part of a block was overwritten, so a copy that returns fills none of it.
-  for (const std::size_t edge : {change.first, change.end})
-    if (edge % 2 != 0 && has_met_disaster)
-      change.image->cells[edge == change.first ? edge - 1 : edge].may_be_lost = true;
+  for (const std::size_t edge : {change.first, change.end}) {
+    if (edge % 2 == 0) continue;
+    Cell& other_half = change.image->cells[edge == change.first ? edge - 1 : edge];
+    // Nobody can tell which part of a block was overwritten, so a copy that returns fills none of it.
+    if (has_met_disaster) other_half.may_be_lost = true;
+    // A trim frees a block that it leaves all zeros.
+    if (change.kind == Kind::trim && other_half.history[other_half.flushed] == 0) other_half.is_hole = true;
+  }
   const cluster::Vdi* vdi = stage_.main().state().find(change.image->name);
   const Vid entry = vdi && vdi->successor == 0 ? vdi->vid : 0;
   const std::string& name = change.image->name;

@@ -33,7 +33,7 @@ struct Cell {
   std::size_t flushed = 0;        // position of the newest flushed one
   std::vector<Stamp> late;        // writes without a reply, which may still happen
   Vid flushed_in = 0;             // the entry that took the newest flushed write of data
-  bool is_hole = false;           // a trim was flushed since
+  bool is_hole = false;           // a trim has freed its block since
   // By what is physically left: see remnants.hpp.
   bool may_be_lost = false;
   bool needs_witness = false;  // only an index or a hole on a drive that is away shows its contents
