@@ -44,7 +44,12 @@ void Hardware::fail_drive(NodeMachine& victim) {
   const std::vector<std::uint8_t> used = victim.disks_in_use();
   const std::uint8_t number = used[1 + stage_.below(used.size() - 1)];
   stage_.trace("faults", "drive " + std::to_string(number) + " of " + victim.name() + " fails");
-  drives_[{victim.id(), number}] = draw_return();
+  // A new drive that fails before it has a label holds nothing, so nobody brings it back.
+  const NodeStatus status = status_of(victim);
+  const bool is_blank = status.open && std::ranges::any_of(status.disks, [&](const DiskStatus& drive) {
+                          return drive.number == number && drive.state == DiskStatus::State::starting;
+                        });
+  drives_[{victim.id(), number}] = is_blank ? never : draw_return();
   victim.disconnect_drive(number);
   assess();
 }
