@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "core/base/loss_note.hpp"
+#include "core/cluster/degradation.hpp"
 #include "core/cluster/domains.hpp"
+#include "core/cluster/min_copies.hpp"
 #include "core/cluster/undeclared.hpp"
 #include "core/control/identity.hpp"
 #include "core/node/drive_label.hpp"
@@ -147,7 +149,13 @@ std::vector<cluster::CommandBody> DriveSalvage::announce() {
   constexpr std::size_t most = 64;
   std::erase_if(to_announce_, [&](const auto& each) {
     const cluster::LossRecord* loss = cluster::loss_of(state_, each.first);
-    return !loss || (loss->noted_at > each.second && loss->is_counted());
+    if (!loss || loss->noted_at <= each.second) return !loss;
+    if (loss->is_counted()) return true;
+    // The audit cannot write without more nodes, and other drives may be waiting for their salvage.
+    const cluster::Vdi& entry = *state_.find(each.first);
+    const bool lacks_nodes = usable_zones(state_, state_.pools.at(entry.pool)) < min_replicas(state_, entry);
+    waits_for_nodes_ = waits_for_nodes_ || lacks_nodes;
+    return lacks_nodes;
   });
   std::vector<cluster::CommandBody> notes;
   for (const auto& [vid, kept_at] : to_announce_)
@@ -155,7 +163,8 @@ std::vector<cluster::CommandBody> DriveSalvage::announce() {
         loss->noted_at <= kept_at && notes.size() < most)
       notes.emplace_back(cluster::NoteLoss{state_.find(vid)->disk(), loss->ranges});
   if (!to_announce_.empty()) return notes;
-  const std::string kept = std::to_string(status_.objects) + " of its objects were offered to fill lost data";
+  const std::string kept = std::to_string(status_.objects) + " of its objects were offered to fill lost data" +
+                           (waits_for_nodes_ ? ", which happens once enough nodes are up for writes" : "");
   status_.state = DiskStatus::State::gone;
   status_.why = kept;
   if (unknown_ > 0)

@@ -76,6 +76,7 @@ class DriveSalvage {
   Oid next_;
   bool in_flight_ = false;
   bool is_deferred_ = false;  // until the next tick
+  bool waits_for_nodes_ = false;
   Time retry_at_ = 0;
   std::uint64_t failed_ = 0, without_space_ = 0, of_other_pools_ = 0, unknown_ = 0;  // objects
   std::map<Vid, std::uint64_t> to_announce_;  // log index at which the last object was kept

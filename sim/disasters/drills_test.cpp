@@ -51,6 +51,7 @@ class Drill {
   }
 
   void set_grace(std::uint32_t ms) { stage_.main().serving().front()->order(cluster::SetGrace{ms}); }
+  void set_min_copies(std::uint8_t copies) { insist(client::SetMinCopies{"", copies}); }
 
   // Each of these used_blocks, in every object, with a flush.
   void write(std::initializer_list<std::size_t> blocks, std::uint32_t objects = UINT32_MAX, std::uint32_t from = 0) {
@@ -132,6 +133,10 @@ class Drill {
   void start(const Nodes& nodes) {
     for (const MachineId each : nodes) node(each).start();
     stage_.pass(seconds(4));
+  }
+  void replace(MachineId machine) {
+    node(machine).wipe();
+    start({machine});
   }
   void declare(const Nodes& nodes) {
     client::DeclareLoss loss;
@@ -335,6 +340,20 @@ TEST(TwoLosses, AStripThatSurvivedTheFirstIsSalvagedAfterTheSecond) {
     drill.expect_right({0, 3});
     return drill.result();
   });
+}
+
+TEST(Salvage, EndsAlthoughTooFewNodesAreLeftAndFillsWhenOneJoins) {
+  Drill drill({.gateways = 2});
+  drill.write({0, 3});
+  drill.kill({1, 2});
+  drill.declare({1, 2});
+  drill.rest();
+  drill.set_min_copies(2);
+  drill.salvage(1, 0);
+  drill.replace(2);
+  drill.rest();
+  drill.expect_right({0, 3});
+  EXPECT_EQ(drill.result(), "");
 }
 
 void lose_first_node(Drill& drill) {
