@@ -66,7 +66,7 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
     if (change.kind == Kind::trim && other_half.history[other_half.flushed] == 0) other_half.is_hole = true;
   }
   const cluster::Vdi* vdi = stage_.main().state().find(change.image->name);
-  const Vid entry = vdi && vdi->successor == 0 ? vdi->vid : 0;
+  const std::uint64_t entry = vdi && vdi->successor == 0 ? vdi->created_index : 0;
   const std::string& name = change.image->name;
   const std::uint64_t offset = offset_of(change.first);
   stage_.trace("guest", "changes cells " + std::to_string(change.first) + " to " + std::to_string(change.end - 1) +

@@ -25,7 +25,7 @@ bool Cell::is_right(Stamp stamp) const {
 
 bool Cell::has_been(Stamp stamp) const { return std::ranges::count(history, stamp) > 0; }
 
-void Cell::on_flushed(Vid entry) {
+void Cell::on_flushed(std::uint64_t entry) {
   flushed = history.size() - 1;
   flushed_in = entry;
   is_hole = may_be_lost = needs_witness = may_be_hidden = false;

@@ -8,7 +8,6 @@
 #include <string_view>
 #include <vector>
 
-#include "core/base/ids.hpp"
 #include "core/base/limits.hpp"
 
 namespace sd::sim::disasters {
@@ -32,7 +31,7 @@ struct Cell {
   std::vector<Stamp> history{0};  // every write, in order
   std::size_t flushed = 0;        // position of the newest flushed one
   std::vector<Stamp> late;        // writes without a reply, which may still happen
-  Vid flushed_in = 0;             // the entry that took the newest flushed write of data
+  std::uint64_t flushed_in = 0;   // created_index of the entry that took it; ids are reused
   bool is_hole = false;           // a trim has freed its block since
   // By what is physically left: see remnants.hpp.
   bool may_be_lost = false;
@@ -42,7 +41,7 @@ struct Cell {
 
   [[nodiscard]] bool is_right(Stamp stamp) const;
   [[nodiscard]] bool has_been(Stamp stamp) const;
-  void on_flushed(Vid entry);  // the last write
+  void on_flushed(std::uint64_t entry);  // the last write
   void on_trim_flushed();
 };
 

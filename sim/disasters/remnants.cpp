@@ -164,7 +164,7 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
       const bool is_trimmed =
           cell.is_hole || std::ranges::count(std::span(cell.history).subspan(cell.flushed + 1), 0) > 0;
       // Zeros have no stamp by which a part of an object could be recognized.
-      if (!is_trimmed && cell.flushed_in == vdi->vid && vdi->successor == 0 && own != copies.end() &&
+      if (!is_trimmed && cell.flushed_in == vdi->created_index && vdi->successor == 0 && own != copies.end() &&
           (cell.history[cell.flushed] == 0 ? is_intact(*vdi, own->first, copies, absent)
                                            : std::ranges::any_of(own->second, has_stamp)))
         continue;
