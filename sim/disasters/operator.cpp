@@ -196,7 +196,7 @@ bool Operator::salvage(NodeMachine& host, Drive drive) {
   if (stage_.until([&] { return state_of_drive() != DiskStatus::State::starting; }, seconds(20)) &&
       state_of_drive() == DiskStatus::State::gone)
     hardware_.on_salvaged(drive);
-  return true;
+  return state_of_drive() != DiskStatus::State::refused;  // another remedy has to come first, such as a new drive
 }
 
 }  // namespace sd::sim::disasters
