@@ -35,7 +35,9 @@ bool Hardware::may_stop(const NodeMachine& machine) const {
   };
   const std::vector<NodeId> voters = status_of(machine).voters;
   const auto will_run = std::ranges::count_if(stage_.main().world.nodes, [&](const auto& each) {
-    return !nodes_.contains(each->id()) || can_start(each->id());
+    // A replacement that has not joined yet cannot continue the cluster.
+    const bool is_blank = replaced_.contains(each->id()) && each->running() && status_of(*each).last_index == 0;
+    return (!nodes_.contains(each->id()) && !is_blank) || can_start(each->id());
   });
   return stage_.plan.majority ? will_run > 1 : 2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
 }
@@ -208,6 +210,7 @@ void Hardware::replace(MachineId node) {
   }
   its.die(true);
   its.wipe();
+  replaced_.insert(node);
   its.disk.config.capacity = stage_.plan.cluster.disk.capacity;  // the old machine may have been full
   for (std::uint8_t number = 0; number < its.drives(); ++number) {
     its.disk.reconnect(number);

@@ -54,6 +54,7 @@ class Hardware {
   std::map<MachineId, Time> nodes_;  // that have failed, and when they can start
   std::map<Drive, Time> drives_;     // likewise; those of a dead node are not listed if they died with it
   std::set<Drive> salvaged_;
+  std::set<MachineId> replaced_;
 };
 
 }  // namespace sd::sim::disasters
