@@ -174,6 +174,7 @@ void Disks::notice_changes() {
     } else if (!disk.spent) {
       failed_.push_back(disk.number);
       unnoted_ = true;
+      if (is_taking_back()) lost_writes_ = std::exchange(taken_back_through_, 0);
     }
     disks_.all.erase(disks_.all.begin() + static_cast<std::ptrdiff_t>(i--));
     mover_.forget_singles();
@@ -210,6 +211,7 @@ void Disks::on_report(LoopReport&& report, StoreEffects& out) {
 }
 
 void Disks::tick(Time now, StoreEffects& out) {
+  if (is_taking_back() && ready() && !mover_.has_doubles()) taken_back_through_ = 0;
   if (visitor_) visitor_->tick(now, out);
   for (Disk& disk : disks_.all)
     if (disk.local) disk.local->tick(now, out);

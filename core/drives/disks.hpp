@@ -62,6 +62,10 @@ class Disks final : public StoreCalls {
   // Any object may lack flushed writes of this incarnation of the node or an earlier one; 0: none does.
   void set_lost_writes(Incarnation through) { lost_writes_ = through; }
   Incarnation lost_writes() const { return lost_writes_; }
+  // A drive was taken back, and only copies or markers on the others show which of its objects are outdated. Until no
+  // object is on two drives, the failure of a drive sets lost_writes() to this.
+  void begin_take_back(Incarnation through) { taken_back_through_ = through; }
+  [[nodiscard]] bool is_taking_back() const { return taken_back_through_ != 0; }
   // Its objects go to the other disks, and new ones too; or no longer.
   void empty(std::uint8_t number, bool on);
   // Disk 0 counts as full, also when no other is left.
@@ -190,7 +194,7 @@ class Disks final : public StoreCalls {
   std::unique_ptr<Store> visitor_;
   std::uint8_t visitor_number_ = 0;
   std::optional<std::uint64_t> missing_since_;
-  Incarnation missing_alone_ = 0, lost_writes_ = 0;
+  Incarnation missing_alone_ = 0, lost_writes_ = 0, taken_back_through_ = 0;
   bool unnoted_ = false, paused_ = false, declared_lost_ = false;
   bool keep_versions_ = false;
   std::vector<std::uint8_t> failed_, unusable_;

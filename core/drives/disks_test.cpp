@@ -118,6 +118,7 @@ class Node {
       if (disks_->ended(done)) return done.status;
     return Status::invalid;
   }
+  void tick() { disks_->tick(now_, fx_); }
   void remove(std::uint8_t number) { disks_->take_out(now_, number, "it is gone", fx_); }
   std::size_t holders() const {
     std::size_t holders = 0;
@@ -263,6 +264,20 @@ TEST(Disks, OnlyTheCurrentStripOfANodeIsSetAsideInItsName) {
       node.start(1);
       EXPECT_EQ(node.set_aside(), std::vector(is_marker ? 0 : 1, newer)) << +newer << is_marker;
     }
+}
+
+TEST(Disks, ADriveThatFailsBeforeATakeBackIsCompleteMayHideWrites) {
+  for (const bool is_complete : {false, true}) {
+    Node node;
+    node.write_alone(0, 1);
+    node.write_alone(1, 2);
+    node.start(2);
+    node.disks().begin_take_back(7);
+    if (is_complete) node.rebalance();
+    node.tick();
+    node.remove(1);
+    EXPECT_EQ(node.disks().lost_writes(), is_complete ? 0U : 7U);
+  }
 }
 
 }  // namespace disks_test

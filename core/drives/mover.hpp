@@ -32,6 +32,7 @@ class Mover {
   std::uint64_t moved_bytes() const { return moved_bytes_; }
   // It is being moved, or it is on two disks and nobody has looked yet which counts.
   bool holds_back(Oid oid) const { return (move_ && move_->oid() == oid) || doubles_.contains(oid); }
+  [[nodiscard]] bool has_doubles() const { return !doubles_.empty(); }
   // Appends all such objects. False if they are more than a few.
   bool list_held(std::vector<Oid>& objects) const;
   bool uses(const Disk& disk) const { return move_ && move_->uses(*disk.store); }

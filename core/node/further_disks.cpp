@@ -188,7 +188,10 @@ void FurtherDisks::judge_taken_back(std::vector<DiskOp>& disk) {
     is_all_back = is_all_back && is_back;
   }
   has_taken_back_all_ = has_taken_back_ && is_all_back;
-  if (hides_writes && identity_.level() >= disasters_level) identity_.note_lost_writes(true, pool_, disk);
+  if (!has_taken_back_ || identity_.level() < disasters_level) return;
+  // Another drive may yet fail before the copies are compared, also while the node is down.
+  is_note_provisional_ = !hides_writes && identity_.lost_writes() == 0;
+  identity_.note_lost_writes(true, pool_, disk);
 }
 
 void FurtherDisks::write_label(const Entry& entry, bool spare, std::vector<DiskOp>& disk) {

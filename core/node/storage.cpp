@@ -80,7 +80,10 @@ Disks& Storage::open(Time now, Effects& fx) {
                                    pool_, random_.next(), options_.store_loops, options_.shards);
   store_->add(now, 0, identity_.id(), store_fx_, identity_.had_log() ? Disks::Past::used : Disks::Past::unknown,
               options_.directory, spaces_[0].extents);
-  store_->set_lost_writes(identity_.lost_writes());
+  if (further_.is_note_provisional())
+    store_->begin_take_back(identity_.lost_writes());
+  else
+    store_->set_lost_writes(identity_.lost_writes());
   store_->empty(0, options_.disks_only || identity_.first_is_emptied());
   follow_level();
   use_further_disks(now);
@@ -356,7 +359,7 @@ void Storage::tick(Time now, Effects& fx) {
     loss_awaits_epoch_ = false;
   }
   if (!store_->missing_since() && further_.misses_some()) further_.miss_nothing(fx.disk);
-  if (store_->lost_writes() == 0) identity_.note_lost_writes(false, pool_, fx.disk);
+  if (store_->lost_writes() == 0 && !store_->is_taking_back()) identity_.note_lost_writes(false, pool_, fx.disk);
 }
 
 std::string Storage::change(Time now, const std::string& path, client::DiskChange change,
