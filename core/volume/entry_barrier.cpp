@@ -1,7 +1,7 @@
 #include "core/volume/entry_barrier.hpp"
 
-#include "core/base/runs.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/volume/layer.hpp"
 
 namespace sd::volume_detail {
 
@@ -12,12 +12,7 @@ namespace {
 // With erasure coding, a block of zeros counts as a hole.
 bool may_leave_hole(const Op& op, bool coded) {
   if (op.kind != Op::Kind::write || !coded) return op.kind == Op::Kind::zero;
-  for (std::uint32_t at = 0; at < op.length;) {
-    const std::uint32_t length = std::min(op.length - at, limits::block_size - (op.offset + at) % limits::block_size);
-    if (is_zero(op.payload.front().bytes().subspan(at, length))) return true;
-    at += length;
-  }
-  return false;
+  return blocks_zeroed_by(op.offset, op.payload.front()).any();
 }
 
 }  // namespace
