@@ -102,6 +102,7 @@ void print_result(const Options& options, const client::ClusterReport& cluster, 
 }
 
 void run(const Options& options, Client& client, const Arguments& arguments) {
+  report_after_start(options, client);
   const client::ClusterReport cluster = cluster_report(client);
   if (cluster.leader == 0 && (arguments.damaged || !arguments.nodes.empty()))
     throw CommandError(exit_code::not_now,

@@ -10,6 +10,9 @@ struct ForceOptions {
   bool yes = false, own_log = false, were_cut_off = false;
 };
 
+// Waits until the node has read its log and its drives.
+client::NodeReport report_after_start(const Options& options, Client& client);
+
 // Without a majority: one node founds a new cluster log. With `own_log` that is the contacted node, and else the one
 // with the newest log. `cluster` is that node's report.
 void replace_log(const Options& options, Client& client, const client::ClusterReport& cluster,

@@ -16,12 +16,10 @@ namespace lost_majority {
 using Survivor = NodeAnswer<client::NodeReport>;
 
 void expect_no_majority(const Survivor& survivor) {
-  const std::string& address = survivor.node.address;
-  if (!survivor.report->open)
-    throw CommandError(exit_code::not_now, address + " is still starting, and may have the newest cluster log; retry");
   if (survivor.report->leader_id != 0)
-    throw CommandError(exit_code::not_now, "the cluster has a leader, so its majority is not lost: " + address +
-                                               " reaches it. Repair the network of the contacted node");
+    throw CommandError(exit_code::not_now,
+                       "the cluster has a leader, so its majority is not lost: " + survivor.node.address +
+                           " reaches it. Repair the network of the contacted node");
 }
 
 // A node that has lost its log, and has no copy of it, cannot tell.
@@ -40,8 +38,12 @@ std::vector<Survivor> find_others(const Options& options, const client::NodeRepo
       if (asked.size() < 2 * limits::max_members && runtime::split_address(address, {}) && asked.insert(address).second)
         round.nodes.push_back({.address = std::move(address), .up = true});
     for (Survivor& answer : ask_all_nodes<client::NodeReport>(options, round, client::NodeDetail{})) {
-      if (!answer.report || (answer.report->open && !is_of_group(*answer.report, own.group))) continue;
-      if (!found.insert(answer.report->id).second) continue;
+      if (!answer.report) continue;
+      if (!answer.report->open) {
+        Client starting = client_of(options, answer.node);
+        answer.report = report_after_start(options, starting);
+      }
+      if (!is_of_group(*answer.report, own.group) || !found.insert(answer.report->id).second) continue;
       expect_no_majority(answer);
       answer.node.id = answer.report->id;
       next.insert(next.end(), answer.report->known_nodes.begin(), answer.report->known_nodes.end());
@@ -96,18 +98,24 @@ std::vector<std::string> await_survivors(const Options& options, Client& founder
 
 }  // namespace lost_majority
 
+client::NodeReport report_after_start(const Options& options, Client& client) {
+  for (const auto deadline = Clock::now() + std::chrono::seconds(options.timeout_s);;) {
+    auto report = client.report<client::NodeReport>(client::NodeDetail{});
+    if (report.open) return report;
+    if (Clock::now() >= deadline)
+      throw CommandError(exit_code::not_now,
+                         client.where() + " is still starting, and may have the newest cluster log; retry");
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
+
 void replace_log(const Options& options, Client& client, const client::ClusterReport& cluster,
                  const ForceOptions& force) {
   using namespace lost_majority;
-  auto own = client.report<client::NodeReport>(client::NodeDetail{});
-  // A node that has just started is still reading its drives.
-  for (const auto deadline = Clock::now() + std::chrono::seconds(10); own.has_lost_log && own.group == 0;) {
-    if (Clock::now() >= deadline)
-      throw CommandError(exit_code::failed,
-                         "the drives of this node hold no copy of the cluster state; contact another node");
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    own = client.report<client::NodeReport>(client::NodeDetail{});
-  }
+  const client::NodeReport own = report_after_start(options, client);
+  if (own.has_lost_log && own.group == 0)
+    throw CommandError(exit_code::failed,
+                       "the drives of this node hold no copy of the cluster state; contact another node");
   const bool others_rejoin = own.stored_level >= disasters_level;
   std::vector<Survivor> all{{{.id = own.id, .address = client.where()}, own}};
   if (others_rejoin && !force.own_log) std::ranges::move(find_others(options, own), std::back_inserter(all));

@@ -75,7 +75,6 @@ def test_vdis_snapshots_and_a_bucket_come_back(cluster, count, store):
     for index, node in enumerate(nodes):
         node.options += [word for word in options_at(index) if word not in node.options]
         node.start()
-    wait_until("the nodes", lambda: all(node.run_dog("node", "list").returncode == 0 for node in nodes))
     for command in recover:
         result = first.run_dog(*command[1:], *(["--yes"] if "force" in command else []))
         assert result.returncode == 0, result.stdout + result.stderr
@@ -167,6 +166,7 @@ def empty_the_journal(node, metrics_port):
 
     node.options += ["--metrics-port", metrics_port]
     node.start()
+    wait_for_finding(node, "NO_MAJORITY")  # until the stores are open, their journals look empty
     wait_until("a checkpoint", is_empty)
     node.kill()
 
