@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/sim_bug_list.hpp"
+#include "core/replication/notes.hpp"
 
 namespace sd::replication {
 namespace object_log_test {
@@ -90,6 +91,20 @@ TEST_F(ObjectLogTest, OnlySoManyWritesAreUnderWay) {
   for (std::uint64_t i = 0; i < 3; ++i) object.writes.push_back(write_of(object, {1, i}, {1, i + 1}));
   object.version = {1, 3};
   EXPECT_EQ(log.check_state(), "only so many writes of an object are under way");
+}
+
+TEST_F(ObjectLogTest, CodedWritesArePreparedInParallelUnlessTheNoteConcernsALoss) {
+  Object& object = ready_object();
+  object.preparing.push_back(write_of(object, {}, {}));
+  Op next;
+  next.kind = Op::Kind::write;
+  LossNote note;
+  note.pinned.set(0);
+  notes::set(object, note);
+  EXPECT_EQ(notes::admit_write(context, object, next), Status::ok);
+  note.older.set(1);
+  notes::set(object, note);
+  EXPECT_EQ(notes::admit_write(context, object, next), std::nullopt);
 }
 
 TEST_F(ObjectLogTest, WhatWaitsBelongsToItsObjectAndIsSentToNobody) {
