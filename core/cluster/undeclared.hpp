@@ -6,10 +6,12 @@
 
 namespace sd::cluster {
 
-// Whether data may wait for a node or a drive that an operator can still bring back or declare lost.
+// Whether data may wait for a node or a drive that an operator can still bring back or declare lost. The drives of a
+// node that is down share its fate.
 inline bool awaits_declaration(const State& state) {
   return !state.missing().empty() || std::ranges::any_of(state.storage_losses, [&](const auto& each) {
-    return each.second.drive_since && !are_declared_lost(state, each.first, each.second.missing.drives);
+    const auto& [node, loss] = each;
+    return loss.drive_since && state.is_up(node) && !are_declared_lost(state, node, loss.missing.drives);
   });
 }
 

@@ -46,6 +46,9 @@ void reply_with_list(Context& context, ListJob& job) {
   if (job.status == Status::ok) {
     const bool has_all = context.is_newer_than_lost_drives(job.request.vid);
     job.listing.blind_through = context.blind_through(ObjectRange::of(job.request.vid), has_all);
+    // As in the reply to a query for an object that is not listed.
+    reply.incomplete = context.state.level >= disasters_level && context.store.missing_since() && !has_all &&
+                       job.listing.blind_through != 0;
     if (context.store.are_declared_lost() && !has_all) reply.cause = Reply::Cause::drives_declared_lost;
     for (peer::Listed& object : job.listing.objects)  // only peering can tell what these versions are worth
       if (context.blind_through(ObjectRange::of(object.oid), true) != 0) object.version = {};

@@ -350,7 +350,7 @@ struct ObjectReply {
   Version version, base;
   std::uint64_t chunks = 0;
   bool exists = false;
-  bool incomplete = false;
+  bool incomplete = false;    // list, from disasters_level on: a missing drive may have further objects
   bool full = false;          // this member is short of space
   bool lossy = false;         // query: see ObjectInfo
   std::uint32_t offset = 0;   // the request's

@@ -120,7 +120,8 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
   const auto listing = reply.status == Status::ok ? peer::decode_listing(bytes.text(), oid()) : std::nullopt;
   if (!listing) return false;
   listed_end_ = next_ + std::min(listed_end_ - next_, listing->end.value - oid().value);
-  Answer& absent = unlisted_[from] = {from, {}, listing->blind_through != 0, 0, {}, listing->blind_through};
+  const bool misses_drive = context_.state.level >= disasters_level ? reply.incomplete : listing->blind_through != 0;
+  Answer& absent = unlisted_[from] = {from, {}, misses_drive, 0, {}, listing->blind_through};
   absent.ruined = absent.declared_lost =
       absent.incomplete && reply.cause == peer::ObjectReply::Cause::drives_declared_lost;
   const std::uint64_t created = context_.state.find(context_.vid)->created_index;
