@@ -19,12 +19,13 @@ namespace {
 // damaged block leaves one that is current. Little-endian: magic, level, the starts since a store lost writes (0 if
 // none did), size without the CRC; node id, incarnation, how often it was written since that began, the LogState,
 // whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
-// number of further disks, these (id, stamp, whether it is lost); from lost_disk_level on, whether the first disk is
-// emptied, and the rest of each DiskRecord; from former_drives_level on, DrivePaths, unless the node never had a
-// data drive; CRC-32C of what stands before. The first eight bytes and the CRC are the same at every level.
+// number of further disks, these (id, stamp, whether it is lost); from lost_disk_level on, a byte of Flags and the
+// rest of each DiskRecord; from former_drives_level on, DrivePaths, unless the node never had a data drive; CRC-32C of
+// what stands before. The first eight bytes and the CRC are the same at every level.
 constexpr std::uint32_t identity_magic = 0x31445348;
 constexpr std::size_t prefix_size = 8;
-constexpr std::uint8_t reads_of_both = 3;  // then each slot is read alone
+constexpr std::uint8_t reads_of_both = 3;                          // then each slot is read alone
+enum Flags : std::uint8_t { first_emptied = 1, taking_back = 2 };  // taking_back: from disasters_level on
 enum Step : std::uint64_t { read, written, synced, linked, noted, note_synced, evicted };
 
 struct Stored {
@@ -34,7 +35,7 @@ struct Stored {
   Incarnation incarnation = 0;
   std::uint32_t notes = 0;
   LogState log = LogState::none;
-  bool has_only_copies = false, first_is_emptied = false;
+  bool has_only_copies = false, first_is_emptied = false, is_taking_back = false;
   std::vector<Incarnation> earlier;
   std::vector<DiskRecord> disks;
   std::vector<FormerDrive> former_drives;
@@ -71,7 +72,10 @@ std::optional<Stored> decode(std::span<const std::byte> slot) {
     disk.lost = r.boolean();
   }
   if (stored.level >= lost_disk_level) {
-    stored.first_is_emptied = r.boolean();
+    const std::uint8_t flags = r.u8();
+    if ((flags & ~(first_emptied | taking_back)) != 0) return {};
+    stored.first_is_emptied = (flags & first_emptied) != 0;
+    stored.is_taking_back = (flags & taking_back) != 0;
     for (DiskRecord& disk : stored.disks) {
       disk.was_redundant = r.boolean();
       disk.use = std::min(static_cast<DiskUse>(r.u8()), DiskUse::leaving);
@@ -169,7 +173,7 @@ Slice Identity::encoded(BufferPool& pool) const {
     w.boolean(disk.lost);
   }
   if (level_ >= lost_disk_level) {
-    w.boolean(first_is_emptied_);
+    w.u8((first_is_emptied_ ? first_emptied : 0) | (is_taking_back_ ? taking_back : 0));
     for (const DiskRecord& disk : disks_) {
       w.boolean(disk.was_redundant);
       w.u8(static_cast<std::uint8_t>(disk.use));
@@ -239,6 +243,7 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     log_ = best->log;
     has_only_copies_ = best->has_only_copies;
     first_is_emptied_ = best->first_is_emptied;
+    is_taking_back_ = best->is_taking_back;
     disks_ = std::move(best->disks);
     former_drives_ = std::move(best->former_drives);
     slot_ = failed_reads_ < reads_of_both ? best->slot : failed_reads_ - reads_of_both;
@@ -317,7 +322,14 @@ Incarnation Identity::lost_writes() const {
 
 void Identity::note_lost_writes(bool lost, BufferPool& pool, std::vector<DiskOp>& disk) {
   const std::uint8_t starts = lost && !earlier_.empty();
-  if (std::exchange(starts_since_loss_, starts) != starts) note(pool, disk);
+  const bool was_taking_back = std::exchange(is_taking_back_, false);
+  if (std::exchange(starts_since_loss_, starts) != starts || was_taking_back) note(pool, disk);
+}
+
+void Identity::note_take_back(BufferPool& pool, std::vector<DiskOp>& disk) {
+  starts_since_loss_ = 1;
+  is_taking_back_ = true;
+  note(pool, disk);
 }
 
 void Identity::note(BufferPool& pool, std::vector<DiskOp>& disk) {

@@ -110,6 +110,9 @@ class Identity {
   Incarnation lost_writes() const;
   // `lost`: of the incarnation before this one.
   void note_lost_writes(bool lost, BufferPool& pool, std::vector<DiskOp>& disk);
+  // Notes lost writes, which count only if a drive fails before the take-back ends. note_lost_writes ends it.
+  void note_take_back(BufferPool& pool, std::vector<DiskOp>& disk);
+  [[nodiscard]] bool is_taking_back() const { return is_taking_back_; }
   // The cluster's level has been raised; one that is lower than what was noted is that of a log not yet applied.
   void note_level(Level level, BufferPool& pool, std::vector<DiskOp>& disk);
   Level level() const { return level_; }
@@ -143,6 +146,7 @@ class Identity {
   LogState log_ = LogState::none;
   bool has_only_copies_ = false;
   bool first_is_emptied_ = false;
+  bool is_taking_back_ = false;
   std::vector<DiskRecord> disks_;
   std::vector<FormerDrive> former_drives_;
   std::uint32_t notes_ = 0;             // written in this incarnation, after the first write

@@ -211,7 +211,9 @@ void Disks::on_report(LoopReport&& report, StoreEffects& out) {
 }
 
 void Disks::tick(Time now, StoreEffects& out) {
-  if (is_taking_back() && ready() && !mover_.has_doubles()) taken_back_through_ = 0;
+  // A power failure must not bring back the outdated copies.
+  if (is_taking_back() && ready() && !mover_.has_doubles() && !std::exchange(is_ending_take_back_, true))
+    flush(now, take_back_ticket, out);
   if (visitor_) visitor_->tick(now, out);
   for (Disk& disk : disks_.all)
     if (disk.local) disk.local->tick(now, out);
@@ -308,7 +310,7 @@ void Disks::call(Time now, StoreCall&& call, StoreEffects& out) {
 
 // A drive that has failed has nothing left to make durable, but no flush succeeds until its loss is noted: the node
 // stops instead if the drive had the only copy of something.
-bool Disks::ended(StoreDone& done) {
+bool Disks::is_last_reply(StoreDone& done) {
   if (flushes_.empty()) return true;
   const auto at = flushes_.find(done.ticket);
   if (at == flushes_.end()) return true;
@@ -319,6 +321,14 @@ bool Disks::ended(StoreDone& done) {
   done.status = failed() ? Status::io_error : unnoted_ ? Status::unavailable : flush.status;
   flushes_.erase(at);
   return true;
+}
+
+bool Disks::ended(StoreDone& done) {
+  if (!is_last_reply(done)) return false;
+  if (done.ticket != take_back_ticket) return true;
+  if (done.status == Status::ok) taken_back_through_ = 0;
+  is_ending_take_back_ = false;
+  return false;
 }
 
 StoreStats Disks::stats() const {

@@ -62,8 +62,8 @@ class Disks final : public StoreCalls {
   // Any object may lack flushed writes of this incarnation of the node or an earlier one; 0: none does.
   void set_lost_writes(Incarnation through) { lost_writes_ = through; }
   Incarnation lost_writes() const { return lost_writes_; }
-  // A drive was taken back, and only copies or markers on the others show which of its objects are outdated. Until no
-  // object is on two drives, the failure of a drive sets lost_writes() to this.
+  // A drive was taken back, and only copies or markers on the others show which of its objects are outdated. Until
+  // those are durably removed, the failure of a drive sets lost_writes() to this.
   void begin_take_back(Incarnation through) { taken_back_through_ = through; }
   [[nodiscard]] bool is_taking_back() const { return taken_back_through_ != 0; }
   // Its objects go to the other disks, and new ones too; or no longer.
@@ -142,7 +142,7 @@ class Disks final : public StoreCalls {
 
   // --- As Store has them
 
-  // False: other disks have yet to answer, and the ticket stays in use.
+  // False: other disks have yet to answer, and the ticket stays in use. Or the call was not the caller's.
   bool ended(StoreDone& done);
   void call(Time now, StoreCall&& call, StoreEffects& out) override;
   // Calls VersionTable::list on every drive. Returns the number of replies that the ticket will get.
@@ -181,6 +181,9 @@ class Disks final : public StoreCalls {
   void notice_changes();
   void take_into_use(Disk& disk);
   void lay_out();
+  bool is_last_reply(StoreDone& done);
+
+  static constexpr std::uint64_t take_back_ticket = local_tickets - 1;
 
   StoreOptions options_;
   BufferPool& pool_;
@@ -196,7 +199,7 @@ class Disks final : public StoreCalls {
   std::optional<std::uint64_t> missing_since_;
   Incarnation missing_alone_ = 0, lost_writes_ = 0, taken_back_through_ = 0;
   bool unnoted_ = false, paused_ = false, declared_lost_ = false;
-  bool keep_versions_ = false;
+  bool keep_versions_ = false, is_ending_take_back_ = false;
   std::vector<std::uint8_t> failed_, unusable_;
   std::map<std::uint64_t, Flush> flushes_;  // on several disks, by ticket
 

@@ -119,6 +119,10 @@ class Node {
     return Status::invalid;
   }
   void tick() { disks_->tick(now_, fx_); }
+  void finish_calls() {
+    run(*disks_);
+    for (StoreDone& done : std::exchange(fx_.done, {})) EXPECT_FALSE(disks_->ended(done));
+  }
   void remove(std::uint8_t number) { disks_->take_out(now_, number, "it is gone", fx_); }
   std::size_t holders() const {
     std::size_t holders = 0;
@@ -266,17 +270,19 @@ TEST(Disks, OnlyTheCurrentStripOfANodeIsSetAsideInItsName) {
     }
 }
 
-TEST(Disks, ADriveThatFailsBeforeATakeBackIsCompleteMayHideWrites) {
-  for (const bool is_complete : {false, true}) {
+TEST(Disks, ADriveThatFailsBeforeATakeBackIsDurableMayHideWrites) {
+  enum Step : std::uint8_t { begun, compared, durable };
+  for (const Step last : {begun, compared, durable}) {
     Node node;
     node.write_alone(0, 1);
     node.write_alone(1, 2);
     node.start(2);
     node.disks().begin_take_back(7);
-    if (is_complete) node.rebalance();
+    if (last >= compared) node.rebalance();
     node.tick();
+    if (last == durable) node.finish_calls();
     node.remove(1);
-    EXPECT_EQ(node.disks().lost_writes(), is_complete ? 0U : 7U);
+    EXPECT_EQ(node.disks().lost_writes(), last == durable ? 0U : 7U);
   }
 }
 

@@ -188,10 +188,13 @@ void FurtherDisks::judge_taken_back(std::vector<DiskOp>& disk) {
     is_all_back = is_all_back && is_back;
   }
   has_taken_back_all_ = has_taken_back_ && is_all_back;
-  if (!has_taken_back_ || identity_.level() < disasters_level) return;
-  // Another drive may yet fail before the copies are compared, also while the node is down.
-  is_note_provisional_ = !hides_writes && identity_.lost_writes() == 0;
-  identity_.note_lost_writes(true, pool_, disk);
+  const bool was_taking_back = identity_.is_taking_back();
+  if (!(has_taken_back_ || was_taking_back) || identity_.level() < disasters_level) return;
+  const bool has_lost_writes = was_taking_back ? pending_records_.has_value() : identity_.lost_writes() != 0;
+  if (hides_writes || has_lost_writes)
+    identity_.note_lost_writes(true, pool_, disk);
+  else if (!SD_BUG(trust_taken_back_drive))
+    identity_.note_take_back(pool_, disk);
 }
 
 void FurtherDisks::write_label(const Entry& entry, bool spare, std::vector<DiskOp>& disk) {

@@ -97,8 +97,6 @@ class FurtherDisks {
   bool misses_some() const;
   bool has_taken_back() const { return has_taken_back_; }
   bool has_taken_back_all() const { return has_taken_back_all_; }  // and has lost none since
-  // The identity's note of lost writes is only for the case that the take-back is interrupted.
-  [[nodiscard]] bool is_note_provisional() const { return is_note_provisional_; }
   // The identity was rebuilt, and this is what the old one said. Drives that were left out can then be taken back.
   void inherit(const control::StorageFacts& facts, std::vector<DiskOp>& disk);
   // It does not matter any more.
@@ -131,7 +129,6 @@ class FurtherDisks {
   std::vector<Entry> ready_;
   std::string fatal_;
   bool forget_ = false, take_back_ = false, has_taken_back_ = false, has_taken_back_all_ = false;
-  bool is_note_provisional_ = false;
   bool starting_ = false;                                            // what is missing is not known yet
   std::optional<std::vector<control::DiskRecord>> pending_records_;  // to be written down with what comes next
 };

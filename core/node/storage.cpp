@@ -80,7 +80,7 @@ Disks& Storage::open(Time now, Effects& fx) {
                                    pool_, random_.next(), options_.store_loops, options_.shards);
   store_->add(now, 0, identity_.id(), store_fx_, identity_.had_log() ? Disks::Past::used : Disks::Past::unknown,
               options_.directory, spaces_[0].extents);
-  if (further_.is_note_provisional())
+  if (identity_.is_taking_back())
     store_->begin_take_back(identity_.lost_writes());
   else
     store_->set_lost_writes(identity_.lost_writes());
@@ -288,6 +288,7 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
          fx);
     return false;
   }
+  if (identity_.is_taking_back()) identity_.note_lost_writes(store_->lost_writes() != 0, pool_, fx.disk);
   const cluster::Member* self = state_.member(identity_.id());
   const bool joined = self && self->incarnation == identity_.incarnation();
   for (const std::uint8_t number : failed) {

@@ -151,10 +151,27 @@ class Drill {
     for (const MachineId each : nodes) node(each).disconnect_drive(number);
     stage_.pass(seconds(4));
   }
+  void resume_recovery() {
+    node(0).order(cluster::SwitchRecovery{true});
+    stage_.pass(seconds(1));
+  }
   void take_back(MachineId machine, std::uint8_t number) {
     kill({machine});
     node(machine).take_drive_back(number);
     start({machine});
+  }
+  // Returns as soon as the node has opened its drives.
+  void begin_take_back(MachineId machine, std::uint8_t number) {
+    kill({machine});
+    node(machine).take_drive_back(number);
+    node(machine).start();
+    while (!status_of(node(machine)).open) stage_.pass(microseconds(100));
+  }
+  void cut_power(MachineId machine) { node(machine).die(true); }
+  bool has_lost_writes(MachineId machine) { return status_of(node(machine)).lost_writes; }
+  void disconnect(MachineId machine, std::uint8_t number) {
+    node(machine).disconnect_drive(number);
+    stage_.pass(seconds(4));
   }
   void declare_drives(bool damaged = false) {
     insist(client::DeclareLoss{.drives = client::missing_drives(state()), .damaged = damaged});
@@ -235,6 +252,16 @@ class Drill {
     }
     stage_.fail("no node has such an object");
     return 0;
+  }
+
+  std::size_t count_objects(const std::function<bool(Oid)>& is_wanted) {
+    std::size_t count = 0;
+    for (const auto& machine : world().nodes)
+      if (machine->running())
+        NodeInvariants::each_store(*machine->node(), [&](std::uint8_t, const Store& store) {
+          count += static_cast<std::size_t>(std::ranges::count_if(store.objects(), is_wanted));
+        });
+    return count;
   }
 
   // These also fail on a loss that is not recorded.
@@ -545,6 +572,77 @@ TEST(LostDrives, OneThatIsTakenBackDoesNotMakeTheLossOfAnotherLookLater) {
   drill.declare_drives(true);
   drill.begin_reads();
   EXPECT_FALSE(drill.has_unreadable());
+  EXPECT_EQ(drill.result(), "");
+}
+
+// Drive 1 of node 0 has outdated copies, and its other drives have the only current ones.
+void begin_a_take_back(Drill& drill) {
+  drill.write({0});
+  drill.lose_drives({0}, 1);
+  drill.write({0});
+  drill.kill({1});
+  drill.begin_take_back(0, 1);
+}
+
+TEST(TakeBack, ContinuesAfterAPowerFailure) {
+  Drill drill({.gateways = 3, .drives = 3});
+  begin_a_take_back(drill);
+  drill.cut_power(0);
+  drill.start({0});
+  EXPECT_FALSE(drill.has_lost_writes(0));
+  drill.declare({1});
+  drill.resume_recovery();
+  drill.rest();
+  drill.expect_right({0});
+  EXPECT_FALSE(drill.has_record());
+  EXPECT_EQ(drill.result(), "");
+}
+
+std::string lose_the_current_copies(bool while_down) {
+  Drill drill({.gateways = 3, .drives = 3});
+  begin_a_take_back(drill);
+  if (while_down) drill.cut_power(0);
+  drill.disconnect(0, 2);
+  if (!while_down) drill.cut_power(0);
+  drill.start({0});
+  drill.declare({1});
+  drill.declare_drives(true);
+  drill.resume_recovery();
+  drill.rest();
+  drill.expect_wrong(0);
+  return drill.result();
+}
+
+TEST(TakeBack, OutdatedCopiesAreRecordedIfTheCurrentOnesAreLostFirst) {
+  expect_only_with_bug(SimBug::trust_taken_back_drive, [] { return lose_the_current_copies(false); });
+  EXPECT_EQ(lose_the_current_copies(true), "");
+}
+
+TEST(LostDrives, ThoseOfALostNodeDoNotHoldUpASalvage) {
+  Drill drill({.gateways = 2, .copies = 1, .drives = 2});
+  drill.write({0});
+  drill.lose_drives({0});
+  drill.resume_recovery();
+  drill.kill({0});
+  drill.declare({0});
+  drill.rest();
+  drill.salvage(0, 1);
+  EXPECT_EQ(drill.result(), "");
+}
+
+TEST(LostIndex, LostWritesThatAreAcceptedDoNotLookLikeAMissingDrive) {
+  Drill drill({.nodes = 1, .copies = 1, .drives = 3});
+  drill.lose_drives({0}, 1);
+  drill.lose_drives({0}, 2);
+  drill.declare_drives();
+  drill.snapshot();
+  drill.write({0}, 1);
+  drill.take_back(0, 1);
+  drill.declare_drives(true);
+  drill.resume_recovery();
+  drill.rest();
+  EXPECT_TRUE(drill.has_record());
+  EXPECT_EQ(drill.count_objects([](Oid oid) { return oid.is_data() && oid.index() > 0; }), 0U);
   EXPECT_EQ(drill.result(), "");
 }
 
