@@ -10,7 +10,9 @@ namespace sd::client {
 std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node, const std::string& address,
                                             bool data_is_lost) {
   const bool refused = drive.state == DiskStatus::State::refused;
-  if (!refused && !drive.needs_operator) return std::nullopt;
+  // A dismissal ends the warning, but the drive may have been dismissed before the loss was known.
+  const bool may_hold_lost_data = data_is_lost && drive.why.starts_with(DiskStatus::has_failed);
+  if (!refused && !drive.needs_operator && !may_hold_lost_data) return std::nullopt;
   const std::vector<std::string> operands{drive.path, id_text(node)};
   std::string text;
   if (refused) {

@@ -8,7 +8,7 @@
 
 namespace sd::client {
 
-// DISK_FAILED or DISK_REFUSED; nothing if the drive is in use, was unplugged, or has failed and was dismissed.
+// DISK_FAILED or DISK_REFUSED; nothing if the drive is in use, was unplugged, or was dismissed and no data is lost.
 std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node, const std::string& address,
                                             bool data_is_lost = false);
 

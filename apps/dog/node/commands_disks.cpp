@@ -80,7 +80,10 @@ void dismiss(const Options& options, Client& client, const std::string& drive, c
   if (options.json)
     fmt::print("{}\n", json({{"path", client::printable(path)}, {"dismissed", true}}).dump(2));
   else
-    fmt::print("{}: {} is dismissed and no longer causes a warning.\n", target.text(), client::printable(path));
+    fmt::print(
+        "{}: {} is dismissed and no longer causes a warning. Keep it until `dog cluster check` reports no other "
+        "problem: it may hold the only copy of some data.\n",
+        target.text(), client::printable(path));
 }
 
 void change(const Options& options, Client& client, const std::string& name, const DriveOrder& order) {
