@@ -186,8 +186,10 @@ void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has
   const bool given_up = !decided && verdict.outcome == Verdict::Outcome::given_up;
   if ((!decided && !given_up) || (has_strips && question.declared_at != 0)) {  // left to its own peering
     // An object that is named on a guess would count as lost if the awaited node were declared so.
-    const bool must_know = question.declared_at != 0 && !has_strips && awaits_declaration(context_.state) &&
-                           !SD_BUG(guessed_object_is_lost);
+    // A list can show a missing drive before the log does.
+    const auto misses_drive = [](const Answer& answer) { return answer.incomplete && !answer.declared_lost; };
+    const bool must_know = question.declared_at != 0 && !has_strips && !SD_BUG(guessed_object_is_lost) &&
+                           (awaits_declaration(context_.state) || std::ranges::any_of(question.answers, misses_drive));
     blocked_ = !decided && !given_up && (needs_strip_maps() || must_know);
     if (!blocked_) add_own(older);
     return;
