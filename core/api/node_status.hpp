@@ -92,11 +92,12 @@ struct NodeStatus {
   // The last free bytes, which guests cannot write, and which recovery and moves do not take.
   std::uint64_t space_reserved = 0, space_for_guests = 0;
   std::vector<ReplicaLatency> replicas;
-  Time all_remote_slow = 0;    // see LatencyWatch
-  Time disk_silent_for = 0;    // 0: the disk answers
-  bool full = false;           // writes that need new space are refused
-  std::uint16_t nbd_port = 0;  // 0: none
-  std::string nbd_host;        // empty: the node address
+  Time all_remote_slow = 0;      // see LatencyWatch
+  Time disk_silent_for = 0;      // 0: the disk answers
+  bool full = false;             // writes that need new space are refused
+  bool log_lacks_space = false;  // the cluster log cannot be written
+  std::uint16_t nbd_port = 0;    // 0: none
+  std::string nbd_host;          // empty: the node address
   std::uint32_t nbd_connections = 0, client_connections = 0, peer_links = 0;
   std::uint64_t reads = 0, writes = 0, flushes = 0, read_bytes = 0, write_bytes = 0;
   std::uint64_t requests = 0;   // of clients, under way

@@ -320,7 +320,13 @@ void Check::own_disk() {
             " s, and writes are blocked; check the kernel log of that machine",
         self_);
   const Fullness step = fullness(status_.space_free, status_.space_total, 0);
-  if (status_.full)
+  if (status_.log_lacks_space)
+    add(Severity::error, "DISK_FULL",
+        "node " + name_ +
+            " cannot write its cluster log, so it cannot vote or lead; free some space on the file system of its data "
+            "directory",
+        self_);
+  else if (status_.full)
     add(Severity::error, "DISK_FULL",
         "the drive of node " + name_ +
             " is full, and writes that need space on it are rejected; add a drive or a node, or free some space",

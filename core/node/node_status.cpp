@@ -115,6 +115,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.last_index = raft.last_index();
   if (raft.ready()) s.last_term = raft.term_at(s.last_index);
   s.group = raft.group();
+  s.log_lacks_space = raft.lacks_space();
   s.stored_level = identity.level();
   s.other_cluster = control.claimant(now);
   s.unreachable_joiners = control.unreachable_joiners(now);

@@ -56,6 +56,7 @@ class Raft {
   // what happened.
   bool corrupt() const { return state_.files().failed(); }
   const std::string& reason() const { return state_.files().reason(); }
+  [[nodiscard]] bool lacks_space() const { return state_.files().lacks_space(); }
   // Nothing stored: never part of a group.
   bool empty() const { return state_.empty(); }
   // Only when ready and empty: a group of one, this node the voter.

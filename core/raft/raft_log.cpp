@@ -502,7 +502,8 @@ void RaftLog::on_disk(Time now, DiskDone&& done, std::vector<DiskOp>& ops) {
 
 void RaftLog::on_stage(Time now, const DiskDone& done, std::vector<DiskOp>& ops) {
   stage_tag_ = 0;
-  if (done.status == Status::no_space) {
+  lacks_space_ = done.status == Status::no_space;
+  if (lacks_space_) {
     if (gives_up()) return fail(shortened(given_up_));
     // Nothing was promised: the same bytes are written to the same place once there is room.
     retry_at_ = now + retry_interval;

@@ -75,6 +75,7 @@ class RaftLog {
   // later start takes the log for a whole one, and then the log fails. A disk without room for it is not waited for.
   void give_up(Index acknowledged);
   bool gives_up() const { return given_up_ != 0; }
+  [[nodiscard]] bool lacks_space() const { return lacks_space_; }  // the last write failed, and is retried
   void keep_two_copies() { two_copies_ = true; }
   // The file holds much more than the state, or lacks a copy: call rewrite.
   bool wants_rewrite() const;
@@ -142,6 +143,7 @@ class RaftLog {
   std::uint64_t frame_ticket_ = 0;
   std::uint64_t stage_tag_ = 0;
   Time retry_at_ = never;
+  bool lacks_space_ = false;
   std::uint64_t cleanup_tag_ = 0;  // removal of the old file under way; the next new file waits for it
 
   // What waits.

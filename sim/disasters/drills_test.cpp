@@ -5,6 +5,7 @@
 
 #include "core/admin/cluster_view.hpp"
 #include "core/compat/frames.hpp"
+#include "core/health/cluster_check.hpp"
 #include "core/node/node_invariants.hpp"
 #include "sim/disasters/reader.hpp"
 #include "sim/operators/admin.hpp"
@@ -121,6 +122,11 @@ class Drill {
     node(machine).disk.config.capacity = node(machine).disk.used() + (512U << 10);
     if (node(machine).running()) node(machine).tell_space();
     stage_.pass(seconds(2));
+  }
+  void leave_no_space(MachineId machine) { node(machine).disk.config.capacity = node(machine).disk.used(); }
+  bool reports(MachineId machine, std::string_view text) {
+    return std::ranges::any_of(client::check_cluster(node(machine).node()->state(), status_of(node(machine))).findings,
+                               [&](const client::Finding& finding) { return finding.text.contains(text); });
   }
   void free_drive(MachineId machine) {
     node(machine).disk.config.capacity = stage_.plan.cluster.disk.capacity;
@@ -404,21 +410,37 @@ TEST(TwoLosses, ASalvageIsRefusedWhileTheSecondIsNotDeclared) {
   EXPECT_EQ(drill.result(), "");
 }
 
-// The index is rebuilt while a node is still awaited, which alone could have written some objects.
+// The index is rebuilt while a node is still awaited, which alone could have written some objects. Returns that node.
+MachineId doubt_the_index(Drill& drill) {
+  drill.write({0}, 1);
+  const auto is_index = [](Oid oid) { return !oid.is_data() && !oid.is_local(); };
+  const MachineId outdated = drill.first_holder(is_index);
+  drill.kill({outdated});
+  const MachineId current = drill.first_holder(is_index);
+  MachineId awaited = 0;
+  while (awaited == outdated || awaited == current) ++awaited;
+  drill.kill({current, awaited});
+  drill.start({outdated});
+  drill.declare({current});
+  drill.begin_reads();
+  return awaited;
+}
+
+TEST(LostIndex, NamesNoObjectOnAGuessWhileAMissingDriveIsNotInTheLogYet) {
+  Drill drill({.objects = 48, .drives = 2});
+  const MachineId awaited = doubt_the_index(drill);
+  drill.disconnect(awaited, 1);
+  drill.start({awaited});
+  drill.declare_drives();
+  drill.rest();
+  drill.expect_right({1}, 1);
+  EXPECT_EQ(drill.result(), "");
+}
+
 TEST(LostIndex, NamesNoObjectOnAGuess) {
   expect_only_with_bug(SimBug::guessed_object_is_lost, [] {
     Drill drill({.objects = 48});
-    drill.write({0}, 1);
-    const auto is_index = [](Oid oid) { return !oid.is_data(); };
-    const MachineId outdated = drill.first_holder(is_index);
-    drill.kill({outdated});
-    const MachineId current = drill.first_holder(is_index);
-    MachineId awaited = 0;
-    while (awaited == outdated || awaited == current) ++awaited;
-    drill.kill({current, awaited});
-    drill.start({outdated});
-    drill.declare({current});
-    drill.begin_reads();
+    const MachineId awaited = doubt_the_index(drill);
     drill.declare({awaited});
     drill.rest();
     drill.expect_right({1}, 1);
@@ -734,6 +756,20 @@ TEST(FullDrive, AnExcludedReplicaFillsWhatItHasKept) {
     drill.expect_right({0, 1, 5});
     return drill.result();
   });
+}
+
+TEST(LostMajority, AFounderThatCannotWriteItsLogSaysSoAndServesWhenThereIsSpace) {
+  Drill drill({.nodes = 2});
+  drill.write({0});
+  drill.kill({1});
+  drill.leave_no_space(0);
+  drill.replace_log(0);
+  EXPECT_TRUE(drill.reports(0, "cannot write its cluster log"));
+  drill.free_drive(0);
+  drill.declare({1});
+  EXPECT_FALSE(drill.reports(0, "cannot write its cluster log"));
+  drill.expect_right({0});
+  EXPECT_EQ(drill.result(), "");
 }
 
 TEST(LostMajority, ANodeThatWasAwayDoesNotShowThatTheOthersWroteNothing) {

@@ -91,7 +91,12 @@ std::vector<std::string> await_survivors(const Options& options, Client& founder
       const auto node = std::ranges::find(cluster.nodes, survivor.node.id, &client::NodeEntry::id);
       if (cluster.leader == 0 || node == cluster.nodes.end() || !node->up) absent.push_back(survivor.node.address);
     }
-    if (absent.empty() || Clock::now() >= deadline) return absent;
+    const bool is_late = Clock::now() >= deadline;
+    if (is_late && cluster.leader == 0)
+      throw CommandError(
+          exit_code::not_now,
+          founder.where() + " has begun a new cluster log, but does not lead yet; `dog cluster check` there says why");
+    if (absent.empty() || is_late) return absent;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
 }
