@@ -38,11 +38,13 @@ void Peering::doubt_winner(const Question& asked) {
   AwaitedReplicas awaited = without_missing_drives(context_.state, asked, awaited_for_winner(asked, winner_));
   if (object_.oid.is_data() && note_.fillable.any()) {
     std::erase_if(awaited.always, [&](NodeTag tag) { return std::ranges::count(note_.awaited.always, tag) == 0; });
+    if (note_.of_entry) awaited.always.clear();  // nothing will show that an early copy was trimmed
     if (const Blocks written = all & ~note_.fillable; written.any() && !SD_BUG(first_loss_fills_second))
       note_.rewritten = {winner_, note_.rewritten.blocks | written};
   } else {
     note_.base = winner_;
-    note_.rewritten = note_.filled = {};
+    note_.rewritten = note_.fillable.any() ? LossNote::Newer{winner_, all} : LossNote::Newer{};
+    note_.filled = {};
   }
   note_.awaited = std::move(awaited);
   note_.since = since;

@@ -212,7 +212,14 @@ void Examination::on_gathered() {
   if (reader->remains().empty()) return;
   remains_hash_ = reader->hash();
   const replication::Context& context = parts_.context;
-  const Salvage salvage(note_, reader->remains(), context.code ? &*context.code : nullptr, context.pool);
+  std::vector<Remains> remains = reader->remains();
+  const auto predates_entry = [&](const Remains& each) {
+    return note_.of_entry && each.version.log_index() < task_.index_as_of && !SD_BUG(trimmed_copy_fills);
+  };
+  if (!task_.index_was_doubted_before) std::erase_if(remains, predates_entry);
+  for (Remains& each : remains)
+    if (predates_entry(each)) each.note.holder = no_node;
+  const Salvage salvage(note_, remains, context.code ? &*context.code : nullptr, context.pool);
   for (std::uint32_t number = 0; number < limits::blocks_per_object; ++number)
     if (auto block = note_.fillable[number] ? salvage.block(number) : std::nullopt)
       salvaged_.emplace(number, std::move(*block));

@@ -40,8 +40,11 @@ class Examination {
     std::uint32_t index = 0;
     ActingSet holders = {};                   // of remains, or of copies from before the last declaration
     std::optional<IndexEntry> returned = {};  // from a copy of the index that has every flushed write
-    bool reads_all = false;                   // the object is a suspect
-    bool reads_damaged = false;               // all blocks that are marked as damaged; otherwise only a few
+    // The index was doubted as of this log index. If it did not name the object, an earlier copy was trimmed.
+    std::uint64_t index_as_of = 0;
+    bool index_was_doubted_before = false;  // then such a copy may also be from the earlier loss
+    bool reads_all = false;                 // the object is a suspect
+    bool reads_damaged = false;             // all blocks that are marked as damaged; otherwise only a few
     bool acknowledges = false;
   };
   struct Result {

@@ -130,9 +130,12 @@ bool LossAudit::examine_next() {
     const Oid oid = Oid::data(context.vid, index);
     if (!has_returned_index(index / limits::index_entries_per_object) || !has_lists(oid)) return !pass_->done.empty();
     task.returned = returned_entry(index);
+    task.index_as_of = pass_->index.note.base.log_index();
+    task.index_was_doubted_before = pass_->index.note.rewritten.blocks.any();
     task.holders = pass_->remains->holders(oid.remains(), UINT64_MAX);
     for (const NodeId node : pass_->copies->holders(oid, context.state.declared_at))
       if (!member_set::contains(task.holders, node)) task.holders.push_back(node);
+    if (!pass_->index.is_peered) task.holders.clear();  // a later pass fills it
   }
   ++pass_->next;
   ++last_serial_;
@@ -201,7 +204,8 @@ void LossAudit::on_index_step(Status status) {
   ReturnedIndex& index = pass_->index;
   const Oid oid = Oid::index_object(context.vid, index.number.value_or(0));
   const replication::Object* object = parts_.objects.find(oid);
-  if (!index.reader && status == Status::ok && object && object->ready && object->note) {
+  if (!index.reader) index.is_peered = status == Status::ok && object != nullptr && object->ready;
+  if (!index.reader && index.is_peered && object->note) {
     index.note = *object->note;
     if (const ActingSet nodes = replication::nodes_to_compare(context.state, context.placement, true); !nodes.empty()) {
       index.reader = std::make_unique<RemainsReader>(context, index.serial, oid, index.note, nodes);
@@ -209,8 +213,7 @@ void LossAudit::on_index_step(Status status) {
     }
   }
   index.serial = 0;
-  if (index.reader ? index.reader->failed() : status != Status::ok || !object || !object->ready)
-    pass_->result.complete = false;
+  if (index.reader ? index.reader->failed() : !index.is_peered) pass_->result.complete = false;
 }
 
 std::optional<IndexEntry> LossAudit::returned_entry(std::uint32_t index) const {

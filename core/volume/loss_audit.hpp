@@ -57,6 +57,7 @@ class LossAudit {
   struct ReturnedIndex {
     std::optional<std::uint32_t> number;
     std::uint64_t serial = 0;  // not 0: it is being looked for
+    bool is_peered = false;
     LossNote note = {};
     std::unique_ptr<RemainsReader> reader = {};
   };

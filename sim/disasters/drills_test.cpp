@@ -270,6 +270,10 @@ class Drill {
     return count;
   }
 
+  void await_removal_of_data() {
+    stage_.await([&] { return count_objects(&Oid::is_data) == 0 ? "" : "trimmed objects stay"; });
+  }
+
   // These also fail on a loss that is not recorded.
   void expect_right(std::initializer_list<std::size_t> blocks, std::size_t first_object = 0) {
     const Readings readings = read_and_check(stage_, image_);
@@ -770,6 +774,26 @@ TEST(LostMajority, AFounderThatCannotWriteItsLogSaysSoAndServesWhenThereIsSpace)
   EXPECT_FALSE(drill.reports(0, "cannot write its cluster log"));
   drill.expect_right({0});
   EXPECT_EQ(drill.result(), "");
+}
+
+// Node 2 would have been needed for any write of the lost majority, but it has missed an earlier trim.
+TEST(LostMajority, ANodeThatWasAwayDoesNotBringBackTrimmedObjects) {
+  expect_only_with_bug(SimBug::trimmed_copy_fills, [] {
+    Drill drill({.nodes = 3, .copies = 3});
+    drill.write({0});
+    drill.kill({2});
+    drill.trim_and_flush();
+    drill.await_removal_of_data();
+    drill.kill({0, 1});
+    drill.start({0});
+    drill.replace_log(0);
+    drill.declare({1});
+    drill.rest();
+    drill.start({2});
+    drill.rest();
+    drill.expect_right({0});
+    return drill.result();
+  });
 }
 
 TEST(LostMajority, ANodeThatWasAwayDoesNotShowThatTheOthersWroteNothing) {
