@@ -37,7 +37,11 @@ bool Hardware::may_stop(const NodeMachine& machine) const {
   const auto will_run = std::ranges::count_if(stage_.main().world.nodes, [&](const auto& each) {
     // A replacement that has not joined yet cannot continue the cluster.
     const bool is_blank = replaced_.contains(each->id()) && each->running() && status_of(*each).last_index == 0;
-    return (!nodes_.contains(each->id()) && !is_blank) || can_start(each->id());
+    // Nor can a node that has missed a forced recovery.
+    const bool is_outdated =
+        each->running() ? !stage_.main().is_current(*each)
+                        : last_applied_.contains(each->id()) && last_applied_.at(each->id()) < stage_.main().founded_at;
+    return !is_outdated && ((!nodes_.contains(each->id()) && !is_blank) || can_start(each->id()));
   });
   return stage_.plan.majority ? will_run > 1 : 2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
 }
@@ -69,6 +73,7 @@ void Hardware::fail_one(bool for_long) {
     stage_.trace("faults", victim.name() + (back == never ? " is dead" : " fails"));
     for (const std::uint8_t number : used)
       if (back == never && stage_.plan.returns && stage_.one_in(2)) drives_[{victim.id(), number}] = draw_return();
+    last_applied_[victim.id()] = victim.node()->state().applied;
     victim.die(stage_.one_in(2));
     assess();
   }

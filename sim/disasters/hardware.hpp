@@ -53,6 +53,7 @@ class Hardware {
   cluster::State state_;             // the newest that was seen
   std::map<MachineId, Time> nodes_;  // that have failed, and when they can start
   std::map<Drive, Time> drives_;     // likewise; those of a dead node are not listed if they died with it
+  std::map<MachineId, std::uint64_t> last_applied_;  // when each node last failed
   std::set<Drive> salvaged_;
   std::set<MachineId> replaced_;
 };
