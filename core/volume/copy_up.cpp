@@ -82,6 +82,7 @@ void CopyUps::want(std::uint32_t index, const Known& known, Pieces pieces, Piece
   copy.awaited = known.awaited;
   const bool hides_ancestors = known.lost && (known.base == 0 || !context_.takes_blocks());
   copy.renews = known.owner == 0 || hides_ancestors;
+  copy.only_inherits = copy.fresh && !copy.renews && !known.lost && !known.doubted;
   if (copy.renews) {
     copy.made = {context_.vid};
   } else if (copy.fresh) {
@@ -370,6 +371,7 @@ void CopyUps::on_flushed(std::uint32_t index, bool ok) {
 
 void CopyUps::enter(std::uint32_t index, Copy& copy) {
   if (copy.stage != Stage::uncertain) {
+    if (is_too_late(index)) return give_up(index);
     SD_SOMETIMES(!copy.fresh, piece_copied_later);
     copy.gaps.unreadable &= ~copy.trimmed;
     copy.gaps.pieces = pieces_of(copy.gaps.unreadable) & copy.wanted;
@@ -407,6 +409,18 @@ std::optional<std::uint32_t> CopyUps::due_entry() const {
   };
   const auto at = std::ranges::find_if(copies_, due);
   return at == copies_.end() ? std::nullopt : std::optional(at->first);
+}
+
+bool CopyUps::is_too_late(std::uint32_t index) const {
+  const cluster::Vdi* entry = context_.state.find(context_.vid);
+  return copies_.at(index).only_inherits && entry != nullptr && entry->hidden && entry->sealed &&
+         !SD_BUG(late_entry_undoes_trim);
+}
+
+void CopyUps::give_up(std::uint32_t index) {
+  Copy& copy = copies_.at(index);
+  copy.enter_at = 0;
+  failed(index, copy, Status::busy);
 }
 
 // What is left of a new object goes; of one that the index names, it is written over by the next attempt.

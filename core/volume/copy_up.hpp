@@ -16,6 +16,9 @@
 // Whether an entry whose write failed is set nobody knows. The copy that it may name stays, and the entry is written
 // again after a while, or when somebody wants the object.
 //
+// A deleted snapshot gets no new object from its ancestors. Its children drop their tombstones once nothing is behind
+// them, so a late entry would bring trimmed data back.
+//
 // A new generation: others may be members now, and power may have taken what was not flushed. So copying begins anew.
 // Not while the entry is being written: then all of it is durable, and is made redundant like all others. The sweep
 // does not end before that entry is set, for after it collectors remove what is old and not named by the index.
@@ -87,6 +90,9 @@ class CopyUps {
   bool any_uncertain() const;
   std::optional<std::uint32_t> due_entry() const;
   void enter_again(std::uint32_t index) { enter(index, copies_.at(index)); }
+  // The entry has been deleted since this copy began. After a failed write, the index says whether it may be given up.
+  [[nodiscard]] bool is_too_late(std::uint32_t index) const;
+  void give_up(std::uint32_t index);
   // The object that is being entered, as it is then; nothing if none is.
   const Known* entering(std::uint32_t index) const;
   const Gaps& gaps(std::uint32_t index) const { return copies_.at(index).gaps; }  // while it is being entered
@@ -128,6 +134,7 @@ class CopyUps {
     bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
     bool lost = false;            // fresh, and the entry is a lost one
     NodeTag awaited = no_node;    // fresh: of the entry. If there is one, the object begins with a note
+    bool only_inherits = false;   // fresh, and no loss is involved: it reads the same without the object
     bool for_trim = false;
     bool uses_reserve = false;
     Vid from = 0;                                // who has what is missing

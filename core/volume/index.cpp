@@ -384,8 +384,13 @@ void Index::on_serving() {
 void Index::enter_again() {
   const auto index = copies_.due_entry();
   if (!index) return;
+  const bool is_too_late = copies_.is_too_late(*index);
+  if (is_too_late && !load(ObjectMap::page_of(*index))) return;
   map_.begin_write(*index);
-  copies_.enter_again(*index);
+  if (is_too_late && !has_own(*index))
+    copies_.give_up(*index);
+  else
+    copies_.enter_again(*index);
 }
 
 void Index::trim() { map_.trim(max_pages); }

@@ -41,4 +41,31 @@ TEST(IndexEntries, OneWhoseRetryIsInFlightIsPendingCleanup) {
   expect_only_bug_breaks(SimBug::retried_entry_is_done, [] { return has_cleanup_after_a_failed_entry(seconds(3)); });
 }
 
+// The first write to a shared object fails for lack of space, and the entry becomes a snapshot. Returns whether the
+// entry is written once there is space.
+bool retries_entry_of_snapshot(bool is_deleted) {
+  SparseDisk disk(layers_level);
+  disk.snapshot("base");
+  disk.follow_snapshot();
+  bool is_full = true, is_retried = false;
+  disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+    if (request.op != peer::ObjectRequest::Op::write || request.oid.is_data()) return true;
+    if (is_full) reply.status = Status::no_space;
+    is_retried = is_retried || (!is_full && request.length == limits::index_entry_size);
+    return true;
+  };
+  EXPECT_EQ(disk.ask(IoRequest::Kind::write, 0, limits::block_size), Status::no_space);
+  const cluster::DiskId snapshot = disk.snapshot("later");
+  if (is_deleted) disk.apply(cluster::DeleteVdi{snapshot});
+  is_full = false;
+  disk.run(seconds(5));
+  EXPECT_FALSE(disk.volume().has_trimmed());
+  return is_retried;
+}
+
+TEST(IndexEntries, ADeletedSnapshotGivesUpOneThatFailed) {
+  EXPECT_TRUE(retries_entry_of_snapshot(false));
+  expect_only_bug_breaks(SimBug::late_entry_undoes_trim, [] { return !retries_entry_of_snapshot(true); });
+}
+
 }  // namespace sd::index_test

@@ -34,6 +34,19 @@ class SparseDisk {
     placement_.follow(state_);
     if (volume_) volume_->on_state(now_, out_);
   }
+  // The volume stays with the frozen entry, which is returned.
+  cluster::DiskId snapshot(const std::string& tag) {
+    const cluster::DiskId entry = state_.find("a")->disk();
+    apply(cluster::SnapshotVdi{entry, tag});
+    apply(cluster::SealVdi{entry});
+    return entry;
+  }
+  // From now on the volume is that of the VDI's new entry. Its parent has every object.
+  void follow_snapshot() {
+    volume_.reset();
+    vid_ = state_.find("a")->vid;
+    restart();
+  }
   Vid vid() const { return vid_; }
   const cluster::State& state() const { return state_; }
   const Volume& volume() const { return *volume_; }
@@ -100,8 +113,15 @@ class SparseDisk {
 
   Version first_version() const { return {Version::generation_of(state_.generation(vid_), 0), 1}; }
   void answer_all() {
-    for (; !out_.requests.empty(); ++round_trips)
+    for (; !out_.requests.empty() || !out_.asked.empty(); ++round_trips) {
       for (const auto& [to, asked] : std::exchange(out_.requests, {})) answer(to, asked);
+      for (const AncestorRequest& asked : std::exchange(out_.asked, {})) answer_as_parent(asked);
+    }
+  }
+  void answer_as_parent(const AncestorRequest& asked) {
+    if (asked.request.kind != IoRequest::Kind::owners) return;
+    const std::vector objects(asked.request.length, ObjectMap::Object{asked.request.vid});
+    volume_->on_ancestor(now_, asked.id, Status::ok, {pool_.copy_of(ObjectMap::encode_answer(objects))}, out_);
   }
   void answer(NodeId member, const peer::ObjectRequest& asked) {
     peer::ObjectReply reply;
