@@ -7,7 +7,7 @@
 namespace sd::cluster {
 
 // Whether data may wait for a node or a drive that an operator can still bring back or declare lost. The drives of a
-// node that is down share its fate.
+// node that is down are declared lost with it.
 inline bool awaits_declaration(const State& state) {
   return !state.missing().empty() || std::ranges::any_of(state.storage_losses, [&](const auto& each) {
     const auto& [node, loss] = each;

@@ -19,7 +19,7 @@ namespace {
 // damaged block leaves one that is current. Little-endian: magic, level, the starts since a store lost writes (0 if
 // none did), size without the CRC; node id, incarnation, how often it was written since that began, the LogState,
 // whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
-// number of further disks, these (id, stamp, whether it is lost); from lost_disk_level on, a byte of Flags and the
+// number of data drives, these (id, stamp, whether it is lost); from lost_disk_level on, a byte of Flags and the
 // rest of each DiskRecord; from former_drives_level on, DrivePaths, unless the node never had a data drive; CRC-32C of
 // what stands before. The first eight bytes and the CRC are the same at every level.
 constexpr std::uint32_t identity_magic = 0x31445348;

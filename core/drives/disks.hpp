@@ -142,7 +142,7 @@ class Disks final : public StoreCalls {
 
   // --- As Store has them
 
-  // False: other disks have yet to answer, and the ticket stays in use. Or the call was not the caller's.
+  // False: other drives have yet to reply, and the ticket stays in use. Or the flush was internal.
   bool ended(StoreDone& done);
   void call(Time now, StoreCall&& call, StoreEffects& out) override;
   // Calls VersionTable::list on every drive. Returns the number of replies that the ticket will get.
