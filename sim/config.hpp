@@ -72,28 +72,59 @@ enum class FaultClass : std::uint8_t {
   plug,         // an operator plugs a drive into a node that has several, and drains an older one
   rack_loss,    // every node of one rack loses power
   relabel,      // a node restarts with another name, class or location
-  journal_rot,  // see faults_journal.cpp
+  journal_rot,  // see faults_lost_state.cpp
   block_rot,    // see faults_blocks.cpp
   power_storage,  // see faults_storage.cpp
+  crash,          // a process dies or a machine loses power, however many others are down
+  clog,           // single links hold their messages for a moment, in one direction
+  shard_stall,    // likewise between the shards of a node
+  label_rot,      // a block of an identity, a drive label or a cluster log is damaged
+  lost_files,     // a journal or some objects are deleted
+  drive_image,    // one drive is put back to an image that was taken while its node ran
   count
 };
 inline constexpr std::string_view fault_names[] = {
-    "kill",          "power",        "power_all",  "stop",        "partition",   "one_way",       "bridge",
-    "guest_cut",     "reset",        "flip",       "slow_net",    "pause",       "slow_disk",     "stall",
-    "read_error",    "rot",          "full",       "reconnect",   "drift",       "drain",         "replace",
-    "lose_majority", "zone_loss",    "clock_jump", "wipe",        "sync_error",  "lying_sync",    "lost_write",
-    "slow_reader",   "old_image",    "narrow",     "hang",        "leader_pair", "dark_takeover", "disk_loss",
-    "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay",         "slow_node",
-    "tight",         "plug",         "rack_loss",  "relabel",     "journal_rot", "block_rot",     "power_storage"};
+    "kill",          "power",        "power_all",   "stop",        "partition",   "one_way",       "bridge",
+    "guest_cut",     "reset",        "flip",        "slow_net",    "pause",       "slow_disk",     "stall",
+    "read_error",    "rot",          "full",        "reconnect",   "drift",       "drain",         "replace",
+    "lose_majority", "zone_loss",    "clock_jump",  "wipe",        "sync_error",  "lying_sync",    "lost_write",
+    "slow_reader",   "old_image",    "narrow",      "hang",        "leader_pair", "dark_takeover", "disk_loss",
+    "evil",          "lone_witness", "lone_owner",  "late_writes", "lone_rot",    "relay",         "slow_node",
+    "tight",         "plug",         "rack_loss",   "relabel",     "journal_rot", "block_rot",     "power_storage",
+    "crash",         "clog",         "shard_stall", "label_rot",   "lost_files",  "drive_image"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }
+constexpr FaultSet bits(auto... faults) { return (bit(faults) | ...); }
 
+// Those that a node notices when it starts.
+constexpr FaultSet state_losses =
+    bits(FaultClass::journal_rot, FaultClass::label_rot, FaultClass::lost_files, FaultClass::drive_image);
 // Those after which a disk does not hold, or does not give back, what was written to it.
 constexpr FaultSet damaging_faults = bit(FaultClass::read_error) | bit(FaultClass::rot) | bit(FaultClass::lone_rot) |
                                      bit(FaultClass::sync_error) | bit(FaultClass::lying_sync) |
-                                     bit(FaultClass::lost_write) | bit(FaultClass::journal_rot) |
-                                     bit(FaultClass::block_rot);
+                                     bit(FaultClass::lost_write) | bit(FaultClass::block_rot) | state_losses;
+
+// The events at which faults are aimed. Those up to `shard_message` are frequent.
+enum class Moment : std::uint8_t {
+  request,          // a guest sends a change
+  acknowledgement,  // ... and gets the reply
+  flush,            // a flush or an FUA request succeeds
+  sync,             // a drive begins one
+  shard_message,
+  proposal,  // a leader appends to the cluster log
+  // The first node applies such a change:
+  owner,
+  epoch,
+  clean,
+  snapshot,  // or another change of the VDI table, such as a step of a conversion
+  count
+};
+inline constexpr std::string_view moment_names[] = {"request",  "acknowledgement", "flush", "sync",  "shard_message",
+                                                    "proposal", "owner",           "epoch", "clean", "snapshot"};
+static_assert(std::size(moment_names) == static_cast<std::size_t>(Moment::count));
+using MomentSet = std::uint64_t;
+constexpr MomentSet bit(Moment moment) { return MomentSet{1} << static_cast<unsigned>(moment); }
 
 enum class OpClass : std::uint8_t {
   read,
@@ -130,6 +161,8 @@ struct Workload {
   std::uint32_t depth = 4;  // requests in flight
   std::uint32_t ops = 300;  // of each guest
   std::uint32_t max_sectors = 64;
+  // Up to so many requests follow each other without a pause. Faults and log entries start such bursts too.
+  std::uint32_t burst = 0;
   Time think_max = milliseconds(20);
   Time op_timeout = seconds(10);  // then the guest gives the connection up
   // Guests also use what they use rarely: block status, DF, the end of the disk, leaving politely with requests in
@@ -151,8 +184,9 @@ struct Config {
   std::uint32_t vdis = 1;
   std::uint32_t guests_per_vdi = 1;
   Workload workload;
-  FaultSet faults = 0;             // classes that may happen
-  FaultSet forced_faults = 0;      // those that words named: each is retried until it has struck
+  FaultSet faults = 0;         // classes that may happen
+  FaultSet forced_faults = 0;  // those that words named: each is retried until it has struck
+  MomentSet aims = 0;
   Time fault_gap = seconds(1);     // mean time between faults
   Time fault_length = seconds(2);  // longest
   Time chaos = seconds(10);        // how long they go on
@@ -171,6 +205,9 @@ struct Config {
   bool patient = false;          // NBD guests never time out
   bool guests_wait_for_space = false;  // as mapped devices do; scenarios set it
   bool trims = false;                  // guests often empty whole objects, and owners remove those almost at once
+  bool zeros = false;                  // some blocks of guests' writes are zeros
+  bool default_timeouts = false;       // those that no field here names are the product's
+  std::uint32_t operator_pace = 1;     // divides the pauses of operators
   bool keys = false;                   // nodes prove to each other who they are
   std::uint32_t disks = 1;             // of each node that stores anything
   std::uint32_t loops = 1;             // of each node: NodeOptions::store_loops + 1
@@ -225,7 +262,7 @@ using RowFilter = std::function<bool(const Feature&)>;
 // The configuration that a seed draws, before overrides, without the rows of the feature table that are `left_out`.
 Config draw_config(Decisions& decisions, const RowFilter& left_out = {});
 // One `key=value`: nodes, gateways, witnesses, copies, zones, vdis, guests, ops, depth, regions (how many of those
-// drawn, or all of them as first+sectors with commas), chaos_ms, faults (names with commas, or none), mix (likewise),
+// drawn, or all of them as first+sectors with commas), chaos_ms, faults (names with commas, or none), mix and aims (likewise),
 // final_power, check_every, and the keys of full_text. False if it is not understood.
 // This is how a full text is restored, so a word may undo earlier ones. For other lists of words, see words.hpp.
 bool apply_override(Config& config, std::string_view word);

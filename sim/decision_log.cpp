@@ -33,6 +33,12 @@ bool parse_hex(std::string_view& in, std::uint64_t& value) {
 Decisions::Decisions(std::uint64_t seed)
     : seed_(seed), streams_(make_streams(seed, std::make_index_sequence<static_cast<std::size_t>(Site::count)>())) {}
 
+void Decisions::reseed(std::uint64_t seed, std::uint64_t odds) {
+  Random root(seed);
+  for (Random& stream : streams_)
+    if (root.below(odds) == 0) stream = Random(root.next());
+}
+
 void Decisions::record() {
   recording_ = true;
   plain_ = false;

@@ -74,6 +74,12 @@ enum class Site : std::uint8_t {
   shards,
   registers,
   unflushed,
+  profile,
+  dense_faults,
+  dense_features,
+  dense_load,
+  moments,
+  lost_state,
   count
 };
 
@@ -96,6 +102,9 @@ class Decisions {
   bool chance(Site site, std::uint64_t hits, std::uint64_t of) { return hits != 0 && choose(site, of) < hits; }
   // 62 random bits, for masks and seeds.
   std::uint64_t bits(Site site) { return choose(site, 1ull << 62); }
+
+  // Gives the sites new streams: all, or each with a chance of one in `odds`.
+  void reseed(std::uint64_t seed, std::uint64_t odds = 1);
 
   std::uint64_t seed() const { return seed_; }
   void record();  // from now on; costs memory, so it is off unless asked for

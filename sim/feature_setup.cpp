@@ -96,6 +96,25 @@ void small_limits(FeatureDraw& d) {
   bounds.shared_ms = bounds.shared_ms < 64 ? 128 * bounds.shared_ms : bounds.shared_ms;
 }
 
+// What only large or idle clusters would reach.
+void range_limits(FeatureDraw& draw) {
+  Decisions& d = draw.decisions;
+  NodeLimits& limits = draw.config.limits;
+  if (d.chance(Site::ranges, 1, 2)) limits.scan_copies = 2u << d.choose(Site::ranges, 4);
+  if (d.chance(Site::ranges, 1, 4)) limits.history_periods = 1 + d.choose(Site::ranges, 3);
+  if (d.chance(Site::ranges, 1, 3)) limits.idle_ms = limits.attached_idle_ms = 20u << d.choose(Site::ranges, 6);
+  if (d.chance(Site::ranges, 1, 2)) limits.snapshot_entries = 1;
+}
+
+// Long enough for a node to stay away until peering stops waiting.
+void long_absence(FeatureDraw& d) {
+  Config& config = d.config;
+  config.chaos = std::max(config.chaos, seconds(50));
+  config.fault_gap = std::max(2 * config.fault_gap, seconds(2));
+  config.operator_pace = 1;
+  config.workload.think_max = config.chaos * 2 / config.workload.ops;
+}
+
 // Pending writes to strips take space in the journal.
 void erasure_code(FeatureDraw& d) {
   Config& config = d.config;

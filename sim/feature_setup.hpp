@@ -30,6 +30,8 @@ void witness(FeatureDraw& d);
 void lost_write(FeatureDraw& d);
 void small_send_ahead(FeatureDraw& d);
 void small_limits(FeatureDraw& d);
+void range_limits(FeatureDraw& d);
+void long_absence(FeatureDraw& d);
 void erasure_code(FeatureDraw& d);
 void upgrade(FeatureDraw& d);
 void extent_sizes(FeatureDraw& d);

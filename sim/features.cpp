@@ -61,7 +61,8 @@ bool cuts_paths(const Config& c) {
 
 bool loses_nodes(const Config& c) {
   return has_any(c, bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) |
-                        bit(FaultClass::power_all) | bit(FaultClass::power_storage) | bit(FaultClass::zone_loss));
+                        bit(FaultClass::power_all) | bit(FaultClass::power_storage) |
+                        bits(FaultClass::zone_loss, FaultClass::crash));
 }
 
 bool restarts_nodes(const Config& c) { return Upgrade::may_restart(c) || loses_nodes(c); }
@@ -80,9 +81,10 @@ constexpr std::pair<std::string_view, std::string_view> groups[] = {
     {"OWN_PLAN", "AIMED break_plan"},  // these replace all faults that were drawn before them
     {"BAD_DRIVE", "rot read_error full"},
     {"BAD_WRITES", "sync_error lying_sync lost_write"},
+    {"LOST_STATE", "journal_rot lost_files drive_image"},
     {"NEW_IDENTITY", "wipe old_image lose_majority"},
     // A damaged block is a lost copy that nobody knows of, so nothing else may cost a member its place.
-    {"MAY_EVICT", "partition one_way bridge slow_net pause slow_disk stall flip"},
+    {"MAY_EVICT", "partition one_way bridge slow_net pause slow_disk stall flip clog shard_stall"},
     {"NODE_LOSS", "kill power stop power_all power_storage"},
 };
 
@@ -99,6 +101,7 @@ std::vector<Feature> make_rows() { return {
   {.name = "partition", .odds = basic, .suits = has_peers},
   {.name = "one_way", .odds = basic, .suits = has_peers},
   {.name = "bridge", .odds = basic, .suits = has_peers},
+  {.name = "clog", .odds = basic, .suits = has_peers},
   {.name = "guest_cut", .odds = basic},
   {.name = "reset", .odds = basic},
   {.name = "flip", .odds = basic, .suits = has_peers},
@@ -230,7 +233,7 @@ std::vector<Feature> make_rows() { return {
    .suits = [](const Config& c) { return c.min_copies <= c.copies; }, .excludes = "upgrade",
    .avoids = "break_plan lose_majority", .is_on = [](const Config& c) { return c.min_copies > 0; },
    .setup = [](FeatureDraw& d) { d.config.min_copies = 2 + d.below(Site::min_copies, d.config.copies - 1); }},
-  // It more than doubles the length of a run, so no seed draws it. scripts/test.sh runs it in a step of its own.
+  // It more than doubles the length of a run, so only a few dense seeds draw it.
   {.name = "persists", .suits = has_three_nodes_and_copies, .excludes = "upgrade break_plan evil",
    .flag = &Config::persists},
   {.name = "moves", .odds = one_in(Site::moves, 3), .flag = &Config::moves},
@@ -266,17 +269,29 @@ std::vector<Feature> make_rows() { return {
   // Guarantee 1 needs one copy that has kept its flushed writes.
   {.name = "journal_rot", .odds = one_in(Site::journal_rot, 4), .needs = survives_more,
    .excludes = "rot read_error BAD_WRITES NEW_IDENTITY", .avoids = "OWN_PLAN",
-   .setup = [](FeatureDraw& d) { d.config.chaos = std::max(d.config.chaos, seconds(50));
-                                 d.config.fault_gap *= 2;
-                                 d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
+   .setup = setup::long_absence},
+  {.name = "lost_files", .odds = share(Site::lost_state, 0, 1, 24), .needs = survives_more,
+   .excludes = "rot read_error BAD_WRITES NEW_IDENTITY", .avoids = "OWN_PLAN", .setup = setup::long_absence},
+  // Older levels have no journal marks, and a full node records none.
+  {.name = "drive_image", .odds = share(Site::lost_state, 1, 2, 24), .needs = survives_more,
+   .excludes = "BAD_DRIVE BAD_WRITES NEW_IDENTITY replace upgrade", .avoids = "OWN_PLAN", .setup = setup::long_absence},
+  {.name = "label_rot", .odds = share(Site::lost_state, 2, 4, 24), .needs = survives_more,
+   .excludes = "rot read_error BAD_WRITES NEW_IDENTITY upgrade", .avoids = "OWN_PLAN"},
   // Guarantee 5 needs a good copy of each block, so nothing else may destroy one. With an erasure code, a write also
   // makes the strip of an absent node useless for the rest of the row.
   {.name = "block_rot", .odds = one_in(Site::block_rot, 2), .needs = survives_more, .suits = rots_within_the_code,
-   .excludes = "rot read_error journal_rot BAD_WRITES NEW_IDENTITY disk_loss replace",
+   .excludes = "rot read_error LOST_STATE BAD_WRITES NEW_IDENTITY disk_loss replace",
    .avoids = "OWN_PLAN",
    .setup = [](FeatureDraw& d) { if (d.config.data_strips > 1) d.config.faults = bit(FaultClass::block_rot); }},
   {.name = "shards", .odds = one_in(Site::shards, 2), .is_on = [](const Config& c) { return c.shards > 1; },
    .off_value = 1, .setup = [](FeatureDraw& d) { d.config.shards = 2 + d.below(Site::shards, 3); }},
+  {.name = "shard_stall", .odds = one_in(Site::shards, 4),
+   .needs = [](const Config& c) { return c.shards > 1 && has_faults(c) && rots_within_the_code(c); },
+   .avoids = "OWN_PLAN block_rot"},
+  // It ignores the redundancy, so no other fault may destroy a copy.
+  {.name = "crash", .odds = one_in(Site::crash_point, 4), .needs = has_faults,
+   .excludes = "rot block_rot lying_sync lost_write LOST_STATE label_rot NEW_IDENTITY disk_loss", .avoids = "OWN_PLAN"},
+  {.name = "zeros", .odds = one_in(Site::dense_load, 3), .flag = &Config::zeros},
   {.name = "registers", .odds = one_in(Site::registers, 2),
    .needs = [](const Config& c) { return c.holders; }, .flag = &Config::registers},
   {.name = "resumes", .odds = one_in(Site::unflushed, 2), .flag = &Config::resumes},
@@ -391,6 +406,14 @@ bool is_allowed(const Feature& feature, const Config& config) {
   return (!feature.needs || feature.needs(config)) &&
          std::ranges::none_of(feature_table::table().of(feature).blockers,
                               [&](const Feature* other) { return other->in(config); });
+}
+
+bool is_consistent(const Config& config) {
+  if ((config.faults & bit(FaultClass::evil)) != 0 && config.faults != bit(FaultClass::evil)) return false;
+  return std::ranges::all_of(features(), [&](const Feature& row) {
+    return !row.in(config) || (is_allowed(row, config) && (!row.suits || row.suits(config)) &&
+                               (config.faults & replaced_by(row, config)) == 0);
+  });
 }
 
 void remove_excluded(const Feature& feature, Config& config) {

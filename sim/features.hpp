@@ -17,7 +17,7 @@ struct FeatureDraw;
 
 struct Feature {
   std::string_view name{};  // empty: the row only sets parameters
-  // Whether the seed draws it, given whether `needs` and the lists below allow it. Empty: only a word switches it on.
+  // Whether the seed draws it, given whether `needs` and the lists below allow it. Empty: no broad seed does.
   std::function<bool(FeatureDraw&, bool allowed)> odds{};
   bool (*needs)(const Config&) = nullptr;
   // What else it takes to be of use. Seeds leave that to `setup` or to chance; words arrange it (forcing.hpp).
@@ -46,6 +46,8 @@ Relation relation(const Feature& a, const Feature& b);
 
 // Whether a seed with this configuration could draw the feature.
 bool is_allowed(const Feature& feature, const Config& config);
+// Whether each row that is on is allowed, and of use.
+bool is_consistent(const Config& config);
 // A word switches the feature on. Of two rows that exclude each other, the later one goes off if it is a flag.
 void remove_excluded(const Feature& feature, Config& config);
 // The faults that the feature replaces.

@@ -33,7 +33,7 @@ TEST(Features, SeedsDrawEveryRowAndNoPairThatTheTableKeepsApart) {
         ASSERT_EQ(relation(*a, *b), Relation::none) << "seed " << seed << ": " << a->name << " and " << b->name;
     }
   }
-  for (const Feature& row : features()) EXPECT_EQ(seeds[row.name] > 0, !row.name.empty() && row.odds) << row.name;
+  for (const Feature& row : features()) EXPECT_EQ(seeds[row.name] > 0, !row.name.empty()) << row.name;
 }
 
 }  // namespace features_test

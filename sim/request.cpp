@@ -14,6 +14,7 @@ constexpr std::pair<std::string_view, std::string_view> implications[] = {{"chai
                                                                           {"relabel", "pools"},
                                                                           {"disk_loss", "disks"},
                                                                           {"plug", "disks"},
+                                                                          {"shard_stall", "shards"},
                                                                           {"evil", "keys"},
                                                                           {"pool_nodes", "pools"},
                                                                           {"extent_percent", "extents"},

@@ -7,7 +7,9 @@
 
 #include "sim/config.hpp"
 #include "sim/faults/endurance.hpp"
+#include "sim/feature_setup.hpp"
 #include "sim/features.hpp"
+#include "sim/profiles.hpp"
 
 namespace sd::sim {
 
@@ -46,14 +48,6 @@ void draw_workload(Decisions& d, Config& config) {
   load.max_sectors = d.chance(Site::config, 1, 8) ? 256 : 64;
   load.think_max = config.chaos * 2 / load.ops;
   load.op_timeout = seconds(2) + d.choose(Site::config, seconds(15));
-}
-
-// What only large or idle clusters would reach.
-void draw_range_limits(Decisions& d, NodeLimits& limits) {
-  if (d.chance(Site::ranges, 1, 2)) limits.scan_copies = 2u << d.choose(Site::ranges, 4);
-  if (d.chance(Site::ranges, 1, 4)) limits.history_periods = 1 + d.choose(Site::ranges, 3);
-  if (d.chance(Site::ranges, 1, 3)) limits.idle_ms = limits.attached_idle_ms = 20u << d.choose(Site::ranges, 6);
-  if (d.chance(Site::ranges, 1, 2)) limits.snapshot_entries = 1;
 }
 
 // The commands that guests send more rarely. Drawn last, so that the rest of a seed's configuration does not depend on
@@ -137,6 +131,9 @@ void each_number(Config& config, F field) {
   field("w_cache", load.weights[11]);
   field("all_commands", load.all_commands);
   field("max_sectors", load.max_sectors);
+  field("burst", load.burst);
+  field("operator_pace", config.operator_pace);
+  field("default_timeouts", config.default_timeouts);
   field("think_max", load.think_max);
   field("op_timeout", load.op_timeout);
   field("readers", load.readers);
@@ -189,6 +186,7 @@ bool parse_faults(std::string_view names, FaultSet& faults) { return parse_names
 std::string faults_text(FaultSet faults) { return names_of(faults, fault_names); }
 
 Config draw_config(Decisions& d, const RowFilter& left_out) {
+  if (const Profile profile = draw_profile(d); profile != Profile::broad) return draw_focused(profile, d, left_out);
   Config config;
   static constexpr std::uint32_t node_counts[] = {1, 2, 3, 3, 3, 3, 3, 4, 5, 5};
   config.nodes = node_counts[d.choose(Site::config, std::size(node_counts))];
@@ -224,7 +222,8 @@ Config draw_config(Decisions& d, const RowFilter& left_out) {
   config.remembered_writes = d.chance(Site::limits, 1, 2) ? std::uint32_t{max_recent}
                                                           : static_cast<std::uint32_t>(2 << d.choose(Site::limits, 3));
   draw_rare_commands(d, config);
-  draw_range_limits(d, config.limits);
+  FeatureDraw draw{d, config};
+  setup::range_limits(draw);
   config.replay_window_bytes = 16u << (10 + d.choose(Site::replay, 7));
   return config;
 }
@@ -247,7 +246,10 @@ bool apply_override(Config& config, std::string_view word) {
     config.replay_window_bytes = Config{}.replay_window_bytes;
     config.limits = {};
     config.loops = config.shards = 1;
-    config.min_copies = 0;
+    config.min_copies = config.workload.burst = 0;
+    config.aims = 0;
+    config.operator_pace = 1;
+    config.default_timeouts = false;
     if (!parse_names(value, fault_names, config.faults)) return false;
     if (config.faults & bit(FaultClass::evil)) {
       // Two that are honest are a majority, and hold what the liar holds.
@@ -260,6 +262,7 @@ bool apply_override(Config& config, std::string_view word) {
     return true;
   }
   if (key == "forced") return parse_faults(value, config.forced_faults);
+  if (key == "aims") return parse_names(value, moment_names, config.aims);
   if (key == "mix") {
     FaultSet mask = 0;
     if (!parse_names(value, op_names, mask) || mask == 0) return false;
@@ -381,6 +384,7 @@ std::string shape_text(const Config& config) {
   add(text, "depth", config.workload.depth);
   add(text, "final_power", config.final_power_loss);
   text += "faults=" + names_of(config.faults, fault_names) + " ";
+  if (config.aims != 0) text += "aims=" + names_of(config.aims, moment_names) + " ";
   // Before the flags: after break_plan=1 this word has no effect.
   if (config.upgrade != Config::Upgrade::none) add(text, "upgrade", static_cast<std::uint64_t>(config.upgrade));
   if (config.upgrade != Config::Upgrade::none && config.upgrade_from != 0)

@@ -16,7 +16,7 @@ std::string key_of(const std::string& word) { return word.substr(0, word.find('=
 // Whether the configuration, whose full text is `text`, has the value of the word.
 bool holds(const std::string& word, const Config& config, const std::string& text) {
   const std::string key = key_of(word);
-  if (key == "faults" || key == "forced") return true;  // see Request::on
+  if (key == "faults" || key == "forced" || key == "aims") return true;  // lists, in any order; see Request::on
   const auto number = Request({&word, 1}).number(key);
   if (key == "regions" && number) return config.workload.regions.size() == *number;
   if ((" " + text).contains(" " + key + "="))

@@ -4,6 +4,7 @@
 #include <span>
 
 #include "core/base/sim_probe.hpp"
+#include "sim/branching.hpp"
 #include "sim/checkers/checkers.hpp"
 #include "sim/checkers/findings_check.hpp"
 #include "sim/checkers/limit_checker.hpp"
@@ -142,6 +143,13 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.forget_disks = loses_only_copies(config);
   if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, config.old_release()};
   options.follow_delay = config.moves ? seconds(1) : config.persists ? seconds(5) : config.follow_delay;
+  if (config.default_timeouts) {
+    const NodeOptions defaults;
+    for (const auto timeout :
+         {&NodeOptions::voter_patience, &NodeOptions::election_timeout_min, &NodeOptions::election_timeout_max,
+          &NodeOptions::disk_patience, &NodeOptions::trim_delay, &NodeOptions::follow_delay})
+      options.*timeout = defaults.*timeout;
+  }
   options.scrub_rate = config.measures ? 0 : 64u << 20;
   options.scrub_every = scrubs_often(config) ? seconds(5) : seconds(3600);
   return options;
@@ -306,7 +314,7 @@ bool World::collected() {
     if (first) scrubs_wanted_.push_back(recovery.scrub_passes + 2);
     all = all && recovery.collected && (!scrubs_often(config) || recovery.scrub_passes >= scrubs_wanted_[i]);
     // A damaged journal can leave damaged blocks. The first scrub repairs them, right after the recovery.
-    if ((circumstances.struck & bit(FaultClass::journal_rot)) != 0) all = all && recovery.scrub_passes > 0;
+    if ((circumstances.struck & state_losses) != 0) all = all && recovery.scrub_passes > 0;
   }
   return all && census_is_over(*this);
 }
@@ -559,7 +567,18 @@ void World::begin(bool scripted) {
   events.push({seconds(1), 0, 0, 0, EventKind::space, 0});
 }
 
+void World::stir_guests() {
+  if (config.workload.burst == 0 || !in_chaos()) return;
+  for (const auto& guest : guests) guest->stir();
+}
+
 void World::step() {
+  if (const auto seed = Branching::on_step()) {
+    trace("world", "the run branches");
+    decisions.reseed(*seed);
+    if (decisions.chance(Site::moments, 2, 3)) faults->aim_at(last_active);
+    stir_guests();
+  }
   const Event event = events.pop();
   now = event.at;
   network.set_now(now);

@@ -125,6 +125,8 @@ class World {
     if (sink_) sink_->line(now, lane, text);
   }
   void wake_client(MachineId machine, Time at) { events.push({at, machine, 0, 0, EventKind::client_timer, 0}); }
+  void stir_guests();  // something happens that should meet requests in flight
+  Time operator_pause(Time usual) const { return usual / std::max(config.operator_pace, 1u); }
   void all_lost_power();  // tells the models
   void members_lost_power();
   void member_died();  // likewise, if what it alone remembered may have been the last of it
@@ -137,6 +139,7 @@ class World {
   bool all_up() const;  // as clean, but some copies may have yet to be made
   // Of a clean one: nobody stores what belongs elsewhere, and where blocks rot the scrub has read everything since.
   bool collected();
+  bool has_absent_share() const;
   bool has_rested() const;
   std::uint32_t gateways() const { return config.nodes - config.witnesses; }  // nodes that serve guests: the first ones
   bool in_chaos() const { return phase_ == Phase::chaos; }
@@ -161,6 +164,7 @@ class World {
   Network network;
   Datagrams datagrams;
   Time now = 0;
+  MachineId last_active = 0;  // the node that took the last step
   std::vector<std::unique_ptr<NodeMachine>> nodes;
   std::vector<std::unique_ptr<DeviceModel>> models;         // one for each VDI
   std::vector<std::unique_ptr<Guest>> guests;               // of VDI i / guests_per_vdi
@@ -201,7 +205,6 @@ class World {
   void dispatch(const Event& event);
   void on_phase();
   void enter(Phase phase, Time limit);
-  bool has_absent_share() const;
   void begin_endurance();
   void check_models();
   void check_copies();

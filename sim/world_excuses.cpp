@@ -69,7 +69,7 @@ void World::watch_circumstances() {
   if (absent > 0 && std::exchange(spares_seen_at_, state.applied) != state.applied) spares_ = spare_copies_of(state);
   if (absent > spares_) circumstances.too_few_until = now + seconds(1);
   constexpr FaultSet bad_data =
-      damaging_faults & ~bit(FaultClass::sync_error) & ~bit(FaultClass::journal_rot) & ~bit(FaultClass::block_rot);
+      damaging_faults & ~bit(FaultClass::sync_error) & ~state_losses & ~bit(FaultClass::block_rot);
   if ((circumstances.struck & bad_data) != 0 && (spares_ == 0 || !is_whole)) circumstances.damage_without_spare = true;
 }
 

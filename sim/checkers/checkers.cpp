@@ -5,8 +5,11 @@
 #include "core/base/sim_probe.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/node/node_invariants.hpp"
+#include "core/raft/raft.hpp"
+#include "sim/checkers/clean_marks.hpp"
 #include "sim/checkers/pool_checker.hpp"
 #include "sim/faults/evil.hpp"
+#include "sim/faults/faults.hpp"
 #include "sim/guests/guest.hpp"
 #include "sim/machines/node_machine.hpp"
 #include "sim/operators/pool_operator.hpp"
@@ -56,6 +59,22 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     world_.fail(Violation::Class::safety, "the lookup of " + machine.name() + " does not fit its VDI table");
   if (first && !world_.pools) check_write_path(state);
   if (world_.evil) world_.evil->check(machine);
+  if (state.applied > newest_.applied && !world_.config.scripted && !world_.evil) on_newest_state(machine);
+}
+
+void Checkers::on_newest_state(const NodeMachine& machine) {
+  const cluster::State& after = machine.node()->state();
+  const cluster::State before = std::exchange(newest_, after);
+  Faults& faults = *world_.faults;
+  if (after.epoch() != before.epoch()) faults.on_moment(Moment::epoch, machine.id());
+  for (const auto& [vid, vdi] : after.vdis)
+    if (const cluster::Vdi* old = before.find(vid); !old || *old != vdi)
+      faults.on_moment(old && old->owner != vdi.owner ? Moment::owner : Moment::snapshot, machine.id());
+  if (!has_clean_mark(before, after)) return;
+  faults.on_moment(Moment::clean, machine.id());
+  if (world_.config.break_plan || world_.guests.empty()) return;
+  if (const std::string broken = check_clean_marks(world_, before, after); !broken.empty())
+    world_.fail(Violation::Class::durability, broken);
 }
 
 void Checkers::check_write_path(const cluster::State& state) {
@@ -141,6 +160,11 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
   if (seen.incarnation != machine.incarnations()) {
     seen = {};
     seen.incarnation = machine.incarnations();
+  }
+  if (const raft::Raft* log = NodeInvariants::log_of(*machine.node()); log && log->last_index() > appended_) {
+    appended_ = log->last_index();
+    world_.faults->on_moment(Moment::proposal, machine.id());
+    world_.stir_guests();
   }
   const std::uint64_t applied = seen.applied;
   check_state(machine, seen);

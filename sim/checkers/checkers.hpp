@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "core/cluster/state.hpp"
 #include "core/node/node.hpp"
 #include "sim/checkers/floor_checker.hpp"
 
@@ -58,6 +59,7 @@ class Checkers {
     std::uint32_t node = 0;
   };
   void check_state(const NodeMachine& machine, Seen& seen);
+  void on_newest_state(const NodeMachine& machine);
   void check_sidelined(const cluster::State& state);
   void check_one_server(const NodeMachine& machine, const Node::Standing& status);
 
@@ -66,6 +68,8 @@ class Checkers {
   std::map<std::uint64_t, AtIndex> states_;         // by applied index
   std::map<std::uint64_t, std::uint32_t> leaders_;  // by term
   std::map<std::string, std::uint64_t> owner_indices_, lost_through_;
+  cluster::State newest_;       // that any node has had; not kept in scripted runs
+  std::uint64_t appended_ = 0;  // the highest log index that any node has had
   std::string scratch_;
 };
 

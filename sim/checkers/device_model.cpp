@@ -67,7 +67,7 @@ std::unique_ptr<DeviceModel> DeviceModel::begin_cut() const {
 void DeviceModel::end_cut(const DeviceModel& origin, std::uint32_t volume) {
   for (OpId id = static_cast<OpId>(ops_.size()); id < origin.ops_.size(); ++id) {
     const Op& op = origin.ops_[id];
-    unknown(begin(op.kind, op.first, op.count, op.fua));
+    unknown(begin(op.kind, op.first, op.count, op.fua, 0, op.zero_blocks));
   }
   for (OpId id = 1; id < ops_.size(); ++id) fence(id);
   volumes_.emplace_back(static_cast<OpId>(ops_.size()), volume);
@@ -81,14 +81,15 @@ SectorHistory& DeviceModel::history(std::uint64_t sector, std::map<std::uint64_t
   return result;
 }
 
-OpId DeviceModel::begin(Kind kind, std::uint64_t first, std::uint32_t count, bool fua, ClientId client) {
+OpId DeviceModel::begin(Kind kind, std::uint64_t first, std::uint32_t count, bool fua, ClientId client,
+                        std::uint8_t zero_blocks) {
   SD_ASSERT(first + count <= sectors_count_, "a guest stays inside its disk");
   const OpId id = static_cast<OpId>(ops_.size());
-  ops_.push_back({kind, State::open, fua, count, first, ++tick_, client});
+  ops_.push_back({kind, State::open, fua, count, first, ++tick_, client, 0, 0, zero_blocks});
   if (kind == Kind::write || kind == Kind::zeros) {
     auto hint = sectors_.lower_bound(first);
     for (std::uint32_t i = 0; i < count; ++i)
-      history(first + i, hint).begin_write(id, kind == Kind::zeros, tick_, client);
+      history(first + i, hint).begin_write(id, ops_.back().zeroes(first + i), tick_, client);
   }
   return id;
 }
@@ -101,7 +102,7 @@ std::pair<std::uint64_t, std::uint64_t> DeviceModel::live_blocks() const {
     const bool sure = op.state == State::done && op.ended != 0 && op.losses == losses_;
     for (std::uint64_t b = op.first / sectors_per_block; b <= (op.first + op.count - 1) / sectors_per_block; ++b) {
       auto& [written, zeroed] = blocks[b];
-      if (op.kind == Kind::zeros)
+      if (op.zeroes(b * sectors_per_block))
         zeroed = std::max(zeroed, op.ended != 0 ? op.ended : no_tick);
       else if (sure)
         written = op.invoked;
@@ -112,11 +113,29 @@ std::pair<std::uint64_t, std::uint64_t> DeviceModel::live_blocks() const {
   return {static_cast<std::uint64_t>(live), blocks.size()};
 }
 
+std::vector<DeviceModel::Stamp> DeviceModel::promised_by(OpId promise) const {
+  constexpr OpId recent_ops = 8;
+  const Op& by = ops_[promise];
+  std::vector<Stamp> stamps;
+  for (OpId id = promise; by.ended != 0 && id > 0 && id + recent_ops > promise && stamps.size() < 2; --id) {
+    const Op& write = ops_[id];
+    const bool is_covered = by.kind == Kind::flush ? write.ended != 0 && write.ended < by.invoked : id == promise;
+    if (!is_covered || write.kind != Kind::write || write.losses != losses_ || write.zeroes(write.first)) continue;
+    const auto may_overwrite = [&](const Op& other) {
+      return &other != &write && other.changes(write.first) && (other.ended == 0 || other.ended > write.invoked);
+    };
+    if (std::ranges::none_of(ops_, may_overwrite))
+      stamps.emplace_back(std::uint64_t{volume_of(id)} << 32 | id, write.first);
+  }
+  return stamps;
+}
+
 void DeviceModel::fill(OpId op, std::span<std::byte> out) const {
   SD_ASSERT(out.size() == ops_[op].count * sector_bytes, "a payload has 512 bytes for each sector");
   SectorWords buffer;
   for (std::uint32_t i = 0; i < ops_[op].count; ++i) {
     make_sector(buffer, volume_of(op), ops_[op].first + i, op);
+    if (ops_[op].zeroes(ops_[op].first + i)) buffer = {};
     std::memcpy(out.data() + i * sector_bytes, buffer.data(), sector_bytes);
   }
 }

@@ -57,8 +57,9 @@ class DeviceModel {
   void close_client(ClientId client) { std::erase(clients_, client); }
 
   // An operation begins; its number is its name and, for a write, its value. [first, first + count) are sectors; none
-  // for a flush.
-  OpId begin(Kind kind, std::uint64_t first, std::uint32_t count, bool fua, ClientId client = 0);
+  // for a flush. A write has zeros in each 4 KB block whose number, modulo 8, is a bit of `zero_blocks`.
+  OpId begin(Kind kind, std::uint64_t first, std::uint32_t count, bool fua, ClientId client = 0,
+             std::uint8_t zero_blocks = 0);
   // The payload of a write: 512 bytes for each of its sectors.
   void fill(OpId op, std::span<std::byte> out) const;
   // Whether some sector of these bytes is the payload of a write.
@@ -93,6 +94,10 @@ class DeviceModel {
   std::uint64_t inconclusive() const;
   // Blocks of 4 KB that certainly hold data now, and blocks that any operation may have allocated.
   std::pair<std::uint64_t, std::uint64_t> live_blocks() const;
+  // The first two words of a sector's payload: its volume and write, and its number.
+  using Stamp = std::pair<std::uint64_t, std::uint64_t>;
+  // A sample of the sectors that this flush or FUA write has just made durable, and that nothing can have overwritten.
+  std::vector<Stamp> promised_by(OpId promise) const;
   bool open(OpId op) const { return ops_[op].state == State::open; }
 
  private:
@@ -107,6 +112,14 @@ class DeviceModel {
     ClientId client = 0;
     std::uint32_t losses = 0;  // of power, before it ended
     Tick ended = 0;            // with success, and no power was lost meanwhile; 0: not so
+    std::uint8_t zero_blocks = 0;
+
+    bool changes(std::uint64_t sector) const {
+      return (kind == Kind::write || kind == Kind::zeros) && sector - first < count;
+    }
+    bool zeroes(std::uint64_t sector) const {
+      return kind == Kind::zeros || (zero_blocks >> (sector / 8 % 8) & 1) != 0;
+    }
   };
   // The operation that wrote these 512 bytes, 0 for zeros, nothing if they are no payload of this sector.
   std::optional<OpId> decode(std::uint64_t sector, const std::byte* bytes) const;

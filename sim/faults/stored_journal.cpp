@@ -5,11 +5,12 @@ namespace sd::sim {
 using limits::block_size;
 
 StoredJournal::StoredJournal(const SimDisk& disk, std::uint8_t drive) : file{FileKind::journal, 0, 0, drive} {
-  const auto super = journal::decode_super(disk.peek(file, 0, journal::area_offset));
-  if (!super) return;
-  std::uint64_t position = super->tail_position, link = super->tail_link;
+  const auto decoded = journal::decode_super(disk.peek(file, 0, journal::area_offset));
+  if (!decoded) return;
+  super = *decoded;
+  std::uint64_t position = super.tail_position, link = super.tail_link;
   const auto take = [&](std::uint64_t at) {
-    const std::uint64_t offset = journal::area_offset + at % super->capacity;
+    const std::uint64_t offset = journal::area_offset + at % super.capacity;
     const auto header = journal::peek_header(disk.peek(file, offset, block_size));
     journal::Batch contents;
     if (!header || header->position != at || header->previous_link != link ||
@@ -19,7 +20,7 @@ StoredJournal::StoredJournal(const SimDisk& disk, std::uint8_t drive) : file{Fil
     position = at + header->total_bytes();
     return true;
   };
-  while (take(position) || take((position / super->capacity + 1) * super->capacity)) {
+  while (take(position) || take((position / super.capacity + 1) * super.capacity)) {
   }
 }
 

@@ -20,6 +20,7 @@ struct StoredJournal {
   bool replaces(ObjectKey key, std::uint64_t block, std::uint32_t crc) const;
 
   FileId file;
+  journal::Super super;        // zeros if there is none
   std::vector<Batch> batches;  // from the tail on
 };
 

@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "sim/checkers/checkers.hpp"
+#include "sim/checkers/flushed_data.hpp"
 #include "sim/checkers/guest_errors.hpp"
 #include "sim/checkers/limit_checker.hpp"
 #include "sim/faults/evil.hpp"
+#include "sim/faults/faults.hpp"
 #include "sim/machines/node_machine.hpp"
 #include "sim/world.hpp"
 
@@ -243,6 +245,25 @@ void Guest::ask_for_less() {
   script_depth_ = std::max(script_depth_ / 2, 1u);
 }
 
+void Guest::stir() {
+  const Workload& load = world_.config.workload;
+  if (!open_.empty() || quota_ >= 2 * load.ops || vm_.standing == Vm::Standing::off || choose(3) != 0) return;
+  burst_left_ = static_cast<std::uint32_t>(1 + choose(load.burst));
+  quota_ += burst_left_;
+  next_issue_ = world_.now + 1 + draw_pause();
+  wake(next_issue_);
+}
+
+Time Guest::draw_pause() {
+  const Config& config = world_.config;
+  if (burst_left_ == 0) {
+    burst_left_ = static_cast<std::uint32_t>(choose(config.workload.burst + 1));
+    return choose(config.workload.think_max + 1);
+  }
+  --burst_left_;
+  return choose(2) == 0 ? 0 : choose(2 * config.network.path.latency_max + config.disk.sync_max / 2);
+}
+
 Guest::Task Guest::draw_task() {
   const Workload& load = world_.config.workload;
   std::uint32_t sum = 0;
@@ -261,6 +282,8 @@ Guest::Task Guest::draw_task() {
     task.first = model_->sectors() - task.count;
     return task;
   }
+  if (load.max_sectors > read_back_piece && choose(2) == 0)
+    return {task.kind, region.first, std::min(region.sectors, load.max_sectors)};
   const std::uint64_t align = choose(3) == 0 ? 1 : 8;
   const std::uint64_t start = choose(region.sectors) / align * align;
   std::uint64_t longest = std::min<std::uint64_t>(region.sectors - start, load.max_sectors);
@@ -311,12 +334,20 @@ std::uint64_t Guest::send_by_nbd(const Task& task, Slice data) {
 void Guest::issue(Task task, bool scripted) {
   if (vhost_) task.kind = vhost_->nearest(task.kind);
   if (task.kind == OpClass::read) task.count = std::clamp(task.count, 1u, vhost_ ? read_back_piece : UINT32_MAX);
+  if (vhost_ && model_kind(task.kind) == DeviceModel::Kind::write) task.count = std::min(task.count, read_back_piece);
   if (task.kind == OpClass::status && !client_->served().block_status) task.kind = OpClass::read;
+  const bool has_zeros = world_.config.zeros && model_kind(task.kind) == DeviceModel::Kind::write && choose(4) == 0;
+  const auto zero_blocks = static_cast<std::uint8_t>(!has_zeros ? 0 : choose(2) == 0 ? UINT8_MAX : choose(UINT8_MAX));
+  if (changes_data(task.kind)) world_.faults->on_moment(Moment::request, gateway_);
   Op op{
-      0,          model_->begin(model_kind(task.kind), task.first, task.count, is_durable(task.kind), session_.client),
-      task.kind,  task.first,
-      task.count, scripted,
-      world_.now, task.asked};
+      0,
+      model_->begin(model_kind(task.kind), task.first, task.count, is_durable(task.kind), session_.client, zero_blocks),
+      task.kind,
+      task.first,
+      task.count,
+      scripted,
+      world_.now,
+      task.asked};
   op.after_fence = vm_.standing == Vm::Standing::fenced;
   if (op.after_fence) model_->fence(op.id);
   if (world_.config.min_copies > 0) op.oldest_index = world_.checkers->oldest_index();
@@ -363,7 +394,7 @@ void Guest::work() {
     } else if (working_ && issued_ < quota_ && world_.now >= next_issue_) {
       ++issued_;
       issue(draw_task(), false);
-      next_issue_ = std::max(next_issue_, world_.now + choose(load.think_max + 1));
+      next_issue_ = std::max(next_issue_, world_.now + draw_pause());
     } else {
       break;
     }
@@ -378,6 +409,7 @@ void Guest::work() {
 }
 
 void Guest::begin_read_back() {
+  if (vm_.standing == Vm::Standing::off && world_.in_chaos()) return;
   for (const Region& region : world_.config.workload.regions)
     for (std::uint32_t at = 0; at < region.sectors; at += read_back_piece)
       script_.push_back({OpClass::read, region.first + at, std::min(read_back_piece, region.sectors - at)});
@@ -400,6 +432,15 @@ void Guest::begin_flush() {
 
 AllocatedBlocks* Guest::allocated() {
   return (world_.config.faults & bit(FaultClass::tight)) != 0 ? &world_.allocated[model_] : nullptr;
+}
+
+void Guest::on_promise(const Op& op) {
+  if (changes_data(op.kind)) world_.faults->on_moment(Moment::acknowledgement, gateway_);
+  if (op.kind != OpClass::flush && !is_durable(op.kind)) return;
+  world_.faults->on_moment(Moment::flush, gateway_);
+  if (world_.config.scripted || op.asked != no_ask) return;
+  if (const std::string broken = check_flushed_data(world_, *model_, op.id); !broken.empty())
+    world_.fail(Violation::Class::durability, name_ + ": " + broken);
 }
 
 void Guest::complete(nbd::Completion& completion) {
@@ -436,6 +477,7 @@ void Guest::complete(nbd::Completion& completion) {
     if (changes_data(op.kind) || op.kind == OpClass::flush)
       session_.unflushed = op.kind != OpClass::flush && !is_durable(op.kind);
     succeeded_as_holder(op);
+    on_promise(op);
     const bool on_credit = vhost_ && vhost_->was_stopped_since(op.began);
     if (world_.limit_checker && !on_credit) world_.limit_checker->on_done(export_name_, op.kind, op.count, op.began);
     if (op.asked != no_ask) extents_ = completion.extents;

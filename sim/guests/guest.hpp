@@ -29,6 +29,7 @@ class Guest final : public Host {
   void start();
   void boot_on_vhost();  // instead of `start` (guest_vhost.cpp)
   void on_timer();
+  void stir();  // it may begin a burst now, beyond its quota
   void stop_new_work() { working_ = false; }
   // Reads every region once, and again what failed, until all of it was answered.
   void begin_read_back();
@@ -171,10 +172,12 @@ class Guest final : public Host {
   bool times_out(Time began);
 
   void ask_for_less();
+  Time draw_pause();
   Task draw_task();
   Task draw_large_trim(const Region& region);
   void take(nbd::ClientEffects& effects);
   void complete(nbd::Completion& completion);
+  void on_promise(const Op& op);
   void wake(Time at);
   AllocatedBlocks* allocated();  // null if the run does not track them
   void leave(const Op& op);
@@ -209,6 +212,7 @@ class Guest final : public Host {
   bool judges_asks_ = false;
   std::uint32_t quota_;
   std::uint32_t issued_ = 0;
+  std::uint32_t burst_left_ = 0;
   std::vector<Op> open_;
   std::vector<Left> left_;
   Vm vm_;

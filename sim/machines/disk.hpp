@@ -121,6 +121,12 @@ class SimDisk {
   void restore(const Image& image, bool keep_cluster_log = false);
   // Drive `number` becomes a copy of drive `from` of the image.
   void add_copy(const Image& image, std::uint8_t from, std::uint8_t number);
+  // Only this drive goes back. Drive 0 keeps the node's identity and cluster log.
+  void restore_drive(const Image& old, std::uint8_t number);
+  // A new disk gets the stores of a running one, without anything that a power loss could take.
+  void copy_durable(const SimDisk& source);
+  // Whether a sector on the medium has this DeviceModel::Stamp.
+  bool has_synced(std::pair<std::uint64_t, std::uint64_t> stamp) const;
 
   std::uint64_t heap_bytes() const;  // that hold its contents
   std::uint64_t used() const;        // of `config.capacity`, which extents are no part of
@@ -172,6 +178,7 @@ class SimDisk {
     bool has_middle = false;
     bool stranded = false;    // differs from the medium, but the kernel takes it for clean: its sync failed
     bool unreadable = false;  // until it is written
+    const Memory& synced() const { return dirty ? base : current; }
     bool reads_as_zeros() const { return !current || current.get() == &shared_zeros; }
   };
   struct File {

@@ -4,6 +4,7 @@
 
 #include "sim/checkers/checkers.hpp"
 #include "sim/checkers/pool_checker.hpp"
+#include "sim/faults/faults.hpp"
 #include "sim/guests/guest.hpp"
 #include "sim/machines/node_data_plane.hpp"
 #include "sim/operators/upgrade.hpp"
@@ -368,6 +369,7 @@ bool NodeMachine::start_all(std::vector<DiskOp>& ops, ShardIndex index) {
     if (doomed()) return false;
     if (world_.tracing()) world_.trace(name_, "disk " + describe(op));
     world_.hash.fold(op.offset ^ op.file.id << 8 ^ static_cast<std::uint64_t>(op.kind) << 60);
+    if (op.kind == DiskOp::Kind::sync) world_.faults->on_moment(Moment::sync, id_);
     const auto started = disk.start(now(), std::move(op));
     if (shards_) note_disk_op(started.slot, index);
     world_.events.push({started.done_at, id_, started.slot, incarnation_, EventKind::disk_done, 0});
@@ -474,6 +476,7 @@ static constexpr const char* step_names[] = {"",
                                              "guests' requests"};
 
 void NodeMachine::note_step(unsigned kind) {
+  world_.last_active = id_;
   world_.hash.fold(now());
   world_.hash.fold(std::uint64_t{id_} << 8 | kind);
   world_.hash.fold(effects_.disk.size() << 32 | effects_.dial.size() << 24 | effects_.output.size() << 16 |
@@ -523,7 +526,8 @@ void NodeMachine::after_step(unsigned kind, ShardIndex index) {
     if (store_is_lost_ || removed) wipe();  // as the message tells the operator
     world_.circumstances.lost_volatile = true;
     // The packaged unit does not restart after such an exit. An operator does, who is quick in scripts.
-    const Time delay = world_.config.scripted ? 0 : world_.decisions.choose(Site::unflushed, operator_delay);
+    const Time delay =
+        world_.config.scripted ? 0 : world_.decisions.choose(Site::unflushed, world_.operator_pause(operator_delay));
     world_.events.push({now() + restart_after + delay, id_, 1, 0, EventKind::fault, 0});
     return;
   }

@@ -2,6 +2,7 @@
 // its streams meanwhile. Its timers and its drives' results are late too.
 #include "core/node/shards/worker.hpp"
 #include "sim/checkers/checkers.hpp"
+#include "sim/faults/faults.hpp"
 #include "sim/machines/node_machine.hpp"
 #include "sim/world.hpp"
 
@@ -91,7 +92,8 @@ void NodeMachine::place(StreamId stream, ShardIndex index) {
 // --- Messages
 
 void NodeMachine::hold_messages(ShardIndex from, ShardIndex to, Time until) {
-  shards_->channels[{from, to}].free_at = until;
+  Time& free_at = shards_->channels[{from, to}].free_at;
+  free_at = std::max(free_at, until);
 }
 
 void NodeMachine::send_messages(ShardIndex from) {
@@ -99,6 +101,7 @@ void NodeMachine::send_messages(ShardIndex from) {
   for (const auto& stream : std::exchange(outbox.leaving, {})) place(stream->stream, Shards::moving);
   for (std::uint32_t to = 0; to < outbox.to.size(); ++to) {
     if (outbox.to[to].empty()) continue;
+    world_.faults->on_moment(Moment::shard_message, id_);
     Shards::Channel& channel = shards_->channels[{from, to}];
     channel.batches.push_back(std::exchange(outbox.to[to], {}));
     channel.free_at = std::max(channel.free_at, now() + shard_delay(world_));

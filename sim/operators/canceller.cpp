@@ -11,7 +11,7 @@ std::uint64_t Canceller::choose(std::uint64_t bound) { return world_.decisions.c
 
 void Canceller::poll() {
   if (!active_ || world_.now < next_) return;
-  next_ = world_.now + choose(seconds(3));
+  next_ = world_.now + choose(world_.operator_pause(seconds(3)));
   NodeMachine& machine = *world_.nodes[choose(world_.nodes.size())];
   if (!machine.responds()) return;
   const cluster::State& state = machine.node()->state();

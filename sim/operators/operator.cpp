@@ -38,7 +38,7 @@ std::string Operator::waiting_for() const {
 
 void Operator::enter(Step step, Time length) {
   step_ = step;
-  until_ = world_.now + length;
+  until_ = world_.now + world_.operator_pause(length);
 }
 
 void Operator::begin() {
@@ -147,7 +147,7 @@ bool Operator::idle() const {
 
 void Operator::alter() {
   if (!alters_ || finishing_ || world_.now < next_alter_) return;
-  next_alter_ = world_.now + milliseconds(500) + choose(seconds(6));
+  next_alter_ = world_.now + world_.operator_pause(milliseconds(500) + choose(seconds(6)));
   const Config& config = world_.config;
   NodeMachine& any = *world_.nodes[choose(world_.nodes.size())];
   if (!any.running()) return;

@@ -30,7 +30,7 @@ bool Snapshots::on_timer(MachineId machine) {
 
 void Snapshots::enter(Step step, Time length) {
   step_ = step;
-  until_ = world_.now + length;
+  until_ = world_.now + world_.operator_pause(length);
 }
 
 void Snapshots::begin() {
