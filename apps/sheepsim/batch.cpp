@@ -113,7 +113,8 @@ int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
     for (std::size_t i = 0; i < seeds.size() && i < 20; ++i) fmt::print(" {}", seeds[i]);
     fmt::print("\n");
   }
-  const bool all_reached = !show_probes || (options.protection ? count_table.print() : probe_table.print());
+  const bool all_reached =
+      !show_probes || (options.simulator == SimulatorId::protection ? count_table.print() : probe_table.print());
   if (!failures.empty()) return static_cast<int>(failures.begin()->first);
   return static_cast<int>(all_reached ? coverage : Outcome::liveness);
 }

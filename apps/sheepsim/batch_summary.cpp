@@ -49,14 +49,15 @@ runs::Words BatchSummary::forced_by(const std::vector<std::string>& words) const
   if (request.number("upgrade") == static_cast<std::uint64_t>(Config::Upgrade::ahead))
     names.emplace_back("raised_level");
   for (const PlannedFault& fault : planned_faults)
-    if (protection_ && request.number(fault.name) == 1u) names.emplace_back(fault.name);
+    if (simulator_ == SimulatorId::protection && request.number(fault.name) == 1u) names.emplace_back(fault.name);
   return names;
 }
 
 Outcome BatchSummary::print(const std::vector<std::string>& words) const {
   if (skipped_ > 0) fmt::print("{} seeds skipped, because they cannot have what the words ask for\n", skipped_);
   if (counted() == 0) return Outcome::skipped;
-  return disasters_ || faults_.print(forced_by(words)) ? Outcome::ok : Outcome::liveness;
+  const bool has_fault_classes = simulator_ == SimulatorId::cluster || simulator_ == SimulatorId::protection;
+  return !has_fault_classes || faults_.print(forced_by(words)) ? Outcome::ok : Outcome::liveness;
 }
 
 }  // namespace sd::sim

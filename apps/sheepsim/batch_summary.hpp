@@ -1,6 +1,5 @@
 // What the seeds of a batch have really tested.
 #pragma once
-#include "apps/sheepsim/child.hpp"
 #include "apps/sim_runs/fault_tally.hpp"
 #include "child.hpp"
 
@@ -8,7 +7,7 @@ namespace sd::sim {
 
 class BatchSummary {
  public:
-  explicit BatchSummary(const BatchOptions& options) : protection_(options.protection), disasters_(options.disasters) {}
+  explicit BatchSummary(const BatchOptions& options) : simulator_(options.simulator) {}
 
   void add(const Report& report);
   std::uint64_t counted() const { return faults_.seeds(); }  // without the skipped seeds
@@ -18,7 +17,7 @@ class BatchSummary {
  private:
   runs::Words forced_by(const std::vector<std::string>& words) const;
 
-  bool protection_, disasters_;
+  SimulatorId simulator_;
   std::uint64_t skipped_ = 0;
   runs::FaultTally faults_;
 };

@@ -1,10 +1,12 @@
 #include "child.hpp"
 
-#include <fcntl.h>
 #include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -14,73 +16,53 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <sstream>
-
-#include "core/base/sim_bug.hpp"
-#include "memory_archive.hpp"
-#include "sim/disasters/run.hpp"
-#include "sim/protection/run.hpp"
+#include <ctime>
 
 namespace sd::sim {
 
-namespace {
+namespace children {
 
-// Seeds of one child. Its first few pay for the growth of its heap, so more are cheaper. But the lowest seeds are to
-// run first, and all jobs are to end together.
-std::uint64_t batch_size(std::uint64_t begun, std::uint64_t left, unsigned jobs) {
-  const std::uint64_t wanted = jobs <= 1 ? left : std::min(begun, left / 2) / jobs;
-  return std::min(left, std::clamp<std::uint64_t>(wanted, 16, 512));
-}
+constexpr unsigned most_jobs = 512;  // of one process, since a failed run may leak its buffers
+constexpr std::size_t most_error_bytes = 64u << 10;
 
-struct Worker {
-  pid_t pid = 0;
-  int results = -1;
-  int errors = -1;
-  std::uint64_t next = 0;  // the seed that it is working on
-  std::uint64_t end = 0;   // past its last
-  std::string text;
-  std::string error_text;
+// Memory that a child shares with its parent, so that it outlasts a crash. The hits follow it.
+struct Shared {
+  std::uint64_t hash = 0;         // of the trace up to a failed assertion
+  std::uint64_t branch_step = 0;  // where the job's branch was taken; 0: nowhere
+  double cpu_s = 0;               // of the process so far
+  std::size_t hit_count = 0;
+
+  coverage::Hit* hits() { return reinterpret_cast<coverage::Hit*>(this + 1); }
+  static std::size_t bytes() { return sizeof(Shared) + coverage::points() * sizeof(coverage::Hit); }
 };
 
-void put(std::ostream& out, std::uint64_t seed, const Report& r) {
-  std::string what = r.what;
-  std::replace(what.begin(), what.end(), '\n', ' ');
-  out << seed << '\t' << static_cast<int>(r.outcome) << '\t' << r.hash << '\t' << r.steps << '\t' << r.simulated << '\t'
-      << r.operations << '\t' << r.errors << '\t' << r.checked_sectors << '\t' << r.faults << '\t' << r.restarts << '\t'
-      << r.inconclusive << '\t' << r.probes << '\t' << r.struck << '\t' << r.upgraded << '\t' << r.level_raised << '\t'
-      << r.counts.size() << '\t';
-  for (const std::uint64_t count : r.counts) out << count << '\t';
-  for (const std::uint64_t count : r.excuses) out << count << '\t';
-  out << what << '\n';
+void require(bool succeeded, const char* call) {
+  if (succeeded) return;
+  std::perror(call);
+  std::exit(1);
 }
 
-bool get(const std::string& line, SeedResult& result) {
-  std::istringstream in(line);
-  Report& r = result.report;
-  int outcome = 0;
-  std::size_t counts = 0;
-  in >> result.seed >> outcome >> r.hash >> r.steps >> r.simulated >> r.operations >> r.errors >> r.checked_sectors >>
-      r.faults >> r.restarts >> r.inconclusive >> r.probes >> r.struck >> r.upgraded >> r.level_raised >> counts;
-  r.counts.resize(counts);
-  for (std::uint64_t& count : r.counts) in >> count;
-  for (std::uint64_t& count : r.excuses) in >> count;
-  if (!in) return false;
-  in.get();
-  std::getline(in, r.what);
-  r.outcome = static_cast<Outcome>(outcome);
-  return true;
+// A reader notices when the other process has ended, so errors are ignored.
+void send_line(int socket, std::string line) {
+  line += '\n';
+  for (ssize_t sent = 0; !line.empty() && (sent = ::send(socket, line.data(), line.size(), MSG_NOSIGNAL)) > 0;)
+    line.erase(0, static_cast<std::size_t>(sent));
 }
 
-void write_all(int fd, const std::string& text) {
-  std::size_t at = 0;
-  while (at < text.size()) {
-    const ssize_t n = ::write(fd, text.data() + at, text.size() - at);
-    if (n <= 0) std::_Exit(1);
-    at += static_cast<std::size_t>(n);
+// Nothing at the end of the stream. The other process sends one line at a time.
+std::optional<std::string> receive_line(int socket) {
+  std::string line;
+  while (!line.ends_with('\n')) {
+    char buffer[4096];
+    const ssize_t count = ::read(socket, buffer, sizeof buffer);
+    if (count <= 0) return std::nullopt;
+    line.append(buffer, static_cast<std::size_t>(count));
   }
+  line.pop_back();
+  return line;
 }
 
-// What one seed frees the next one takes, and huge pages spare the processor its walks through page tables.
+// What one seed frees the next one takes, and huge pages spare the CPU its walks through page tables.
 void keep_heap() {
 #ifndef SD_SANITIZES_ADDRESS  // which has a heap of its own
   constexpr std::size_t most = 512u << 20, page = 4096;
@@ -92,159 +74,153 @@ void keep_heap() {
 #endif
 }
 
-int results_of_child = -1;
-
-// A failed assertion leaves no report. The trace hash so far ends the results, without a newline.
-void send_hash(int) {
-  char text[16];
-  std::uint64_t hash = World::latest_hash();
-  for (std::size_t i = sizeof text; i-- > 0; hash >>= 4) text[i] = "0123456789abcdef"[hash & 15];
-  if (::write(results_of_child, text, sizeof text) < 0) std::_Exit(1);
+Branching::Trigger trigger_of(const Job& job, Shared& shared) {
+  if (!job.branch) return {};
+  return [branch = *job.branch, &shared](std::uint64_t step) -> std::optional<std::uint64_t> {
+    if (coverage::count_of(branch.at.point) < branch.at.count) return std::nullopt;
+    shared.branch_step = step;
+    return branch.seed;
+  };
 }
 
-[[noreturn]] void child(std::uint64_t first, std::uint64_t end, const BatchOptions& options, int results, int errors) {
-  ::dup2(errors, 2);
-  results_of_child = results;
-  ::signal(SIGABRT, send_hash);
+[[noreturn]] void serve(int socket, Shared& shared) {
+  static std::uint64_t* const hash = &shared.hash;
+  ::signal(SIGABRT, [](int) { *hash = World::latest_hash(); });
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   keep_heap();
-  if (options.bug != SimBug::count) plant(options.bug);
-  for (std::uint64_t seed = first; seed < end; ++seed) {
-    const itimerval limit{{}, {options.seconds_per_seed, 0}};
+  while (const auto line = receive_line(socket)) {
+    const Job job = job_in(*line);
+    const itimerval limit{{}, {job.options.seconds_per_seed, 0}};
     ::setitimer(ITIMER_PROF, &limit, nullptr);
-    const Report report = run_here(seed, options);
-    std::ostringstream out;
-    put(out, seed, report);
-    write_all(results, out.str());
+    plant(job.options.bug);
+    coverage::reset();
+    const Report report = run_here(job.seed, job.options, nullptr, false, trigger_of(job, shared));
+    const itimerval no_limit{};
+    ::setitimer(ITIMER_PROF, &no_limit, nullptr);
+    shared.hit_count = coverage::collect(shared.hits());
+    shared.cpu_s = static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
+    send_line(socket, to_line(report));
   }
   std::_Exit(0);
 }
 
-Worker start(std::uint64_t first, std::uint64_t end, const BatchOptions& options) {
-  int results[2];
-  int errors[2];
-  if (::pipe2(results, O_CLOEXEC) != 0 || ::pipe2(errors, O_CLOEXEC) != 0) {
-    std::perror("pipe");
-    std::exit(1);
+class Child {
+ public:
+  Child() : errors_(::memfd_create("errors", 0)) {
+    int ends[2];
+    require(errors_ >= 0, "memfd_create");
+    require(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0, "socketpair");
+    void* const memory = ::mmap(nullptr, Shared::bytes(), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    require(memory != MAP_FAILED, "mmap");
+    shared_ = new (memory) Shared;
+    std::fflush(nullptr);
+    pid_ = ::fork();
+    require(pid_ >= 0, "fork");
+    ::close(ends[pid_ == 0 ? 0 : 1]);
+    socket_ = ends[0];
+    if (pid_ != 0) return;
+    ::dup2(errors_, STDERR_FILENO);
+    serve(ends[1], *shared_);
   }
-  std::fflush(nullptr);
-  Worker worker;
-  worker.pid = ::fork();
-  if (worker.pid < 0) {
-    std::perror("fork");
-    std::exit(1);
+  Child(const Child&) = delete;
+  Child& operator=(const Child&) = delete;
+  ~Child() {
+    if (pid_ != 0 && ::kill(pid_, SIGKILL) == 0) ::waitpid(pid_, nullptr, 0);
+    ::close(socket_);
+    ::close(errors_);
+    ::munmap(shared_, Shared::bytes());
   }
-  if (worker.pid == 0) child(first, end, options, results[1], errors[1]);
-  ::close(results[1]);
-  ::close(errors[1]);
-  worker.results = results[0];
-  worker.errors = errors[0];
-  worker.next = first;
-  worker.end = end;
-  return worker;
-}
 
-// False at the end of the stream.
-bool drain(int fd, std::string& into) {
-  char buffer[4096];
-  const ssize_t n = ::read(fd, buffer, sizeof buffer);
-  if (n <= 0) return false;
-  into.append(buffer, static_cast<std::size_t>(n));
-  return true;
-}
+  int socket() const { return socket_; }
+  bool takes_more() const { return pid_ != 0 && jobs_ < most_jobs; }
 
-}  // namespace
+  void begin(Job job) {
+    ++jobs_;
+    job_ = std::move(job);
+    *shared_ = {};
+    send_line(socket_, to_line(job_));
+  }
 
-bool plant([[maybe_unused]] SimBug bug) {
-#ifdef SD_SIM_BUGS
-  planted_bug = bug;
-  return true;
-#else
-  return false;
-#endif
-}
+  // Waits for the end of the run.
+  SeedResult finish() {
+    SeedResult result{job_.seed, job_.options};
+    if (const auto line = receive_line(socket_))
+      result.report = report_in(*line);
+    else
+      explain_exit(result);
+    result.cpu_s = shared_->cpu_s - std::exchange(cpu_s_, shared_->cpu_s);
+    result.hits.assign(shared_->hits(), shared_->hits() + shared_->hit_count);
+    if (const std::uint64_t step = shared_->branch_step; step != 0) {
+      std::erase_if(result.options.branches, [&](const Branch& planned) { return planned.step >= step; });
+      result.options.branches.push_back({step, job_.branch->seed});
+    }
+    return result;
+  }
 
-const SimBugInfo* find_bug(const std::string& name) {
-  for (const SimBugInfo& bug : sim_bugs)
-    if (bug.name == name) return &bug;
-  return nullptr;
-}
+ private:
+  void explain_exit(SeedResult& result) {
+    int status = 0;
+    rusage usage{};
+    ::wait4(std::exchange(pid_, 0), &status, 0, &usage);
+    shared_->cpu_s = static_cast<double>(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
+                     static_cast<double>(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
+    std::string text(most_error_bytes, '\0');
+    text.resize(static_cast<std::size_t>(std::max<ssize_t>(::pread(errors_, text.data(), text.size(), 0), 0)));
+    while (text.ends_with('\n')) text.pop_back();
+    if (text.empty() && WIFSIGNALED(status)) text = std::string("killed by ") + ::strsignal(WTERMSIG(status));
+    result.out_of_time = WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF;
+    result.report.outcome = result.out_of_time ? Outcome::liveness : Outcome::assertion;
+    result.report.what = result.out_of_time ? "takes too much processor time" : text;
+    result.report.hash = shared_->hash;
+  }
 
-Report run_here(std::uint64_t seed, const BatchOptions& options, TraceSink* sink, bool remember_hashes) {
-  if (options.disasters)
-    return disasters::run_seed(seed, options.overrides, make_memory_archive, sink, remember_hashes);
-  return options.protection ? protection::run_seed(seed, options.overrides, make_memory_archive, sink, remember_hashes)
-                            : run_seed(seed, options.overrides, sink, remember_hashes);
+  pid_t pid_ = 0;  // 0: it has ended
+  int socket_ = -1, errors_;
+  Shared* shared_ = nullptr;
+  Job job_;
+  unsigned jobs_ = 0;
+  double cpu_s_ = 0;  // before the current job
+};
+
+}  // namespace children
+
+void run_jobs(unsigned processes, const std::function<std::optional<Job>(unsigned)>& next,
+              const std::function<bool(unsigned, const SeedResult&)>& each) {
+  std::vector<std::optional<children::Child>> all(processes);
+  std::vector<pollfd> busy(processes);
+  const auto feed = [&](unsigned i) {
+    auto job = next(i);
+    if (job && (!all[i] || !all[i]->takes_more())) all[i].emplace();
+    busy[i] = {job ? all[i]->socket() : -1, POLLIN, 0};
+    if (job) all[i]->begin(std::move(*job));
+  };
+  for (unsigned i = 0; i < processes; ++i) feed(i);
+  while (std::ranges::any_of(busy, [](const pollfd& child) { return child.fd >= 0; })) {
+    ::poll(busy.data(), busy.size(), -1);
+    for (unsigned i = 0; i < processes; ++i) {
+      if (busy[i].revents == 0) continue;
+      const SeedResult result = all[i]->finish();
+      coverage::add(result.hits);
+      if (!each(i, result)) return;
+      feed(i);
+    }
+  }
 }
 
 void run_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& options,
                const std::function<bool(const SeedResult&)>& each) {
-  std::vector<Worker> workers;
-  std::uint64_t next = first;
-  bool going = true;
-  while (true) {
-    while (going && workers.size() < std::max(1u, options.jobs) && next <= last) {
-      const std::uint64_t end = next + batch_size(next - first, last + 1 - next, options.jobs);
-      workers.push_back(start(next, end, options));
-      next = end;
-    }
-    if (workers.empty()) return;
-    std::vector<pollfd> polls;
-    for (const Worker& worker : workers) {
-      polls.push_back({worker.results, POLLIN, 0});
-      polls.push_back({worker.errors, POLLIN, 0});
-    }
-    ::poll(polls.data(), polls.size(), -1);
-    for (std::size_t i = 0; i < workers.size(); ++i) {
-      Worker& worker = workers[i];
-      if (worker.errors >= 0 && polls[2 * i + 1].revents != 0 && !drain(worker.errors, worker.error_text)) {
-        ::close(worker.errors);
-        worker.errors = -1;
-      }
-      if (worker.results >= 0 && polls[2 * i].revents != 0 && !drain(worker.results, worker.text)) {
-        ::close(worker.results);
-        worker.results = -1;
-      }
-      for (std::size_t newline = 0; (newline = worker.text.find('\n')) != std::string::npos;) {
-        SeedResult result;
-        if (get(worker.text.substr(0, newline), result)) {
-          worker.next = result.seed + 1;
-          if (going) going = each(result);
-        }
-        worker.text.erase(0, newline + 1);
-      }
-      if (!going) ::kill(worker.pid, SIGKILL);
-    }
-    for (std::size_t i = workers.size(); i-- > 0;) {
-      if (workers[i].results >= 0 || workers[i].errors >= 0) continue;
-      const Worker worker = std::move(workers[i]);
-      workers.erase(workers.begin() + static_cast<std::ptrdiff_t>(i));
-      int status = 0;
-      ::waitpid(worker.pid, &status, 0);
-      if (!going || worker.next == worker.end) continue;
-      SeedResult result;
-      result.seed = worker.next;
-      const bool slow = WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF;
-      result.report.outcome = slow ? Outcome::liveness : Outcome::assertion;
-      result.report.what = slow ? "takes too much processor time" : worker.error_text;
-      result.out_of_time = slow;
-      if (WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT)
-        result.report.hash = std::strtoull(worker.text.c_str(), nullptr, 16);
-      if (!slow && result.report.what.empty() && WIFSIGNALED(status))
-        result.report.what = std::string("killed by ") + ::strsignal(WTERMSIG(status));
-      while (result.report.what.ends_with('\n')) result.report.what.pop_back();
-      going = each(result);
-      if (going && worker.next + 1 < worker.end) workers.push_back(start(worker.next + 1, worker.end, options));
-    }
-  }
+  const RunOptions& each_run = options;
+  std::uint64_t begun = 0;
+  run_jobs(
+      options.jobs,
+      [&](unsigned) { return begun > last - first ? std::nullopt : std::optional(Job{first + begun++, each_run}); },
+      [&](unsigned, const SeedResult& result) { return each(result); });
 }
 
-Report run_one(std::uint64_t seed, const BatchOptions& options) {
-  Report report;
-  run_seeds(seed, seed, options, [&](const SeedResult& result) {
-    report = result.report;
-    return true;
-  });
-  return report;
+SeedResult run_one(std::uint64_t seed, const RunOptions& options) {
+  children::Child child;
+  child.begin({seed, options});
+  return child.finish();
 }
 
 }  // namespace sd::sim

@@ -19,9 +19,8 @@ std::optional<SeedResult> first_catch(std::uint64_t first, std::uint64_t last, B
   options.bug = bug;
   std::optional<SeedResult> caught;
   run_seeds(first, last, options, [&](const SeedResult& result) {
-    const Outcome outcome = result.report.outcome;
-    if (outcome == Outcome::ok || outcome == Outcome::skipped || result.out_of_time) return true;
-    if (run_one(result.seed, without).outcome == Outcome::ok) caught = result;
+    if (!result.failed() || result.out_of_time) return true;
+    if (!run_one(result.seed, without).failed()) caught = result;
     return !caught;
   });
   return caught;

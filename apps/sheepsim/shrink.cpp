@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "apps/sim_runs/words.hpp"
-#include "sim/disasters/run.hpp"
 #include "sim/features.hpp"
 #include "sim/protection/run.hpp"
 #include "sim/words.hpp"
@@ -64,9 +63,9 @@ std::vector<runs::Words> protection_reductions(const runs::Run& run) {
   return smaller;
 }
 
-std::vector<runs::Words> disaster_reductions(const runs::Run& run) {
+std::vector<runs::Words> switch_reductions(const SimulatorInfo& simulator, const runs::Run& run) {
   std::vector<runs::Words> smaller;
-  for (const auto& [name, on] : disasters::switches_of(disasters::plan_of(run.seed, run.words)))
+  for (const auto& [name, on] : simulator.switches(run.seed, run.words))
     if (on) smaller.push_back(runs::with(run.words, name, "0"));
   return smaller;
 }

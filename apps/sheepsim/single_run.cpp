@@ -7,9 +7,6 @@
 
 #include "apps/sim_runs/commands.hpp"
 #include "cluster_simulator.hpp"
-#include "sim/disasters/run.hpp"
-#include "sim/protection/run.hpp"
-#include "sim/words.hpp"
 #include "stopwatch.hpp"
 #include "trace_page.hpp"
 
@@ -42,10 +39,7 @@ class Both final : public TraceSink {
 };
 
 std::string configuration(std::uint64_t seed, const BatchOptions& options) {
-  if (options.disasters) return disasters::to_text(disasters::plan_of(seed, options.overrides));
-  if (options.protection) return protection::to_text(protection::plan_of(seed, options.overrides));
-  const auto config = config_of(seed, options.overrides);
-  return config ? to_text(*config) : "";
+  return info_of(options.simulator).describe(seed, options.overrides);
 }
 
 bool write_text(const std::string& file, const std::string& text) {

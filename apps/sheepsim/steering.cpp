@@ -164,20 +164,29 @@ constexpr Steering of_disasters[] = {
     {SimBug::old_log_is_current, "majority=1 returns=0"},
 };
 
+struct Table {
+  std::string_view small_run;
+  std::span<const Steering> bugs;
+};
+
+Table of(SimulatorId simulator) {
+  switch (simulator) {
+    case SimulatorId::cluster: return {small_cluster, of_one_cluster};
+    case SimulatorId::protection: return {small_pair, of_two_clusters};
+    case SimulatorId::disasters: return {small_disaster, of_disasters};
+  }
+  return {};
+}
+
 }  // namespace steering_table
 
 std::span<const Steering> steered_bugs(const BatchOptions& options) {
-  if (options.disasters) return steering_table::of_disasters;
-  if (options.protection) return steering_table::of_two_clusters;
-  return steering_table::of_one_cluster;
+  return steering_table::of(options.simulator).bugs;
 }
 
 std::vector<std::string> words_of(const Steering& steering, const BatchOptions& options) {
   std::vector<std::string> words;
-  for (const auto text : {options.disasters    ? steering_table::small_disaster
-                          : options.protection ? steering_table::small_pair
-                                               : steering_table::small_cluster,
-                          steering.words})
+  for (const auto text : {steering_table::of(options.simulator).small_run, steering.words})
     for (const auto part : std::views::split(text, ' ')) {
       const std::string word(part.begin(), part.end()), key = word.substr(0, word.find('=') + 1);
       std::erase_if(words, [&](const std::string& other) { return other.starts_with(key); });

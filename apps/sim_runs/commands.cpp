@@ -27,18 +27,19 @@ Result run_once(Simulator& simulator, const Run& run) {
 // Changes `run` and `failure` if a seed with these words fails in the same way.
 bool try_reduction(Simulator& simulator, const Words& words, Run& run, Result& failure, unsigned& tries) {
   bool found = false;
-  simulator.run({run.seed, words, run.bug}, run.seed + seeds_per_reduction - 1, [&](const Result& result) {
-    ++tries;
-    found = result.outcome == failure.outcome && result.checker == failure.checker;
-    if (found) failure = result;
-    return !found;
-  });
+  simulator.run({run.seed, words, run.bug, run.branches}, run.seed + seeds_per_reduction - 1,
+                [&](const Result& result) {
+                  ++tries;
+                  found = result.outcome == failure.outcome && result.checker == failure.checker;
+                  if (found) failure = result;
+                  return !found;
+                });
   if (!found) return false;
   Words changed = words;
   std::erase_if(changed, [&](const std::string& word) { return std::ranges::count(run.words, word) > 0; });
   fmt::print("  seed {} with {}\n", failure.seed, fmt::join(changed, " "));
   std::fflush(stdout);
-  run = {failure.seed, words, run.bug};
+  run = {failure.seed, words, run.bug, run.branches};
   return true;
 }
 

@@ -29,12 +29,13 @@ std::string take_item(const std::string& key, const std::string& value, SavedRun
     return value.size() == hash_digits && parse_number(value, saved.hash.emplace(), 16)
                ? ""
                : "the hash must have 16 hexadecimal digits";
-  std::string* const place = key == "simulator" ? &saved.simulator
-                             : key == "commit"  ? &saved.commit
-                             : key == "bug"     ? &saved.run.bug
-                             : key == "outcome" ? &saved.outcome
-                                                : nullptr;
-  if (!place) return "expected KEY=VALUE, or simulator, commit, bug, outcome, hash or seed with a value";
+  std::string* const place = key == "simulator"  ? &saved.simulator
+                             : key == "commit"   ? &saved.commit
+                             : key == "bug"      ? &saved.run.bug
+                             : key == "branches" ? &saved.run.branches
+                             : key == "outcome"  ? &saved.outcome
+                                                 : nullptr;
+  if (!place) return "expected KEY=VALUE, or simulator, commit, bug, outcome, hash, seed or branches with a value";
   *place = value;
   return value.empty() ? "the value is missing" : "";
 }
@@ -75,6 +76,7 @@ std::expected<void, std::string> write_saved_run(const std::string& path, const 
   out << "outcome " << saved.outcome << '\n';
   if (saved.hash) out << fmt::format("hash {:016x}\n", *saved.hash);
   out << "seed " << saved.run.seed << '\n';
+  if (!saved.run.branches.empty()) out << "branches " << saved.run.branches << '\n';
   for (const std::string& word : saved.run.words) out << word << '\n';
   if (!out.flush()) return std::unexpected(fmt::format("cannot write {}: {}", path, std::strerror(errno)));
   return {};

@@ -1,12 +1,13 @@
 // The file in which a simulator saves a run. It has one item on each line:
 //
 //   # safety: node 1 ...     a comment
-//   simulator cluster        or protection, s3, nfs; the default is cluster
+//   simulator cluster        or protection, disasters, io-path, s3, nfs; the default is cluster
 //   commit 89c6f71e          see core/base/source_commit.hpp
 //   bug forget_early         the planted bug, if there is one
 //   outcome safety
 //   hash 0123456789abcdef    of the trace, up to the failure
 //   seed 7
+//   branches 812:5,990:13    where the run changes its seed (sim/branching.hpp), if it does
 //   nodes=3                  the simulator's words
 //
 // Only the seed is required. Releases up to 0.3.0 wrote only the seed and the words.
@@ -26,7 +27,8 @@ using Words = std::vector<std::string>;
 struct Run {
   std::uint64_t seed = 0;
   Words words{};
-  std::string bug{};  // empty: none
+  std::string bug{};       // empty: none
+  std::string branches{};  // likewise
 };
 
 struct SavedRun {

@@ -10,21 +10,26 @@
 
 namespace sd::runs {
 
-namespace {
+std::optional<Failures> Failures::open(std::string directory, bool stop_at_first) {
+  Failures failures;
+  failures.directory_ = directory.empty() ? "soak-failures" : std::move(directory);
+  failures.most_ = stop_at_first ? 1 : 100;  // a build in which every seed fails must not fill the drive
+  std::error_code error;
+  std::filesystem::create_directories(failures.directory_, error);
+  if (!error) return failures;
+  fmt::print(stderr, "cannot create {}: {}\n", failures.directory_, error.message());
+  return std::nullopt;
+}
 
-// A build in which every seed fails must not fill the drive.
-constexpr std::uint64_t most_kept_failures = 100;
-
-void keep_failure(const Simulator& simulator, Run run, const Result& result, const std::filesystem::path& directory) {
-  const std::string file = directory / fmt::format("{}-{}.txt", result.outcome, result.seed);
+void Failures::keep(const Simulator& simulator, Run run, const Result& result, const std::string& name) {
+  if (count_++ == 0) exit_code_ = result.exit_code;
+  const std::string file = std::filesystem::path(directory_) / fmt::format("{}-{}.txt", result.outcome, name);
   run.seed = result.seed;
   run.words = simulator.full_words(run);
   print_result(result);
   if (save(simulator, run, result, file)) fmt::print("  replay: {} --replay {}\n", simulator.command(), file);
   std::fflush(stdout);
 }
-
-}  // namespace
 
 std::optional<std::chrono::seconds> parse_soak_time(std::string_view text) {
   std::uint32_t count = 0;
@@ -49,31 +54,22 @@ std::uint64_t random_first_seed() {
 
 int soak(Simulator& simulator, const Run& first, std::chrono::seconds length, std::string directory,
          bool stop_at_failure) {
-  if (directory.empty()) directory = "soak-failures";
-  std::error_code error;
-  std::filesystem::create_directories(directory, error);
-  if (error) {
-    fmt::print(stderr, "cannot create {}: {}\n", directory, error.message());
-    return 1;
-  }
-  fmt::print("seeds from {} for {} s; failures go to {}\n", first.seed, length.count(), directory);
+  auto failures = Failures::open(std::move(directory), stop_at_failure);
+  if (!failures) return 1;
+  fmt::print("seeds from {} for {} s; failures go to {}\n", first.seed, length.count(), failures->directory());
   const auto start = std::chrono::steady_clock::now();
   const auto elapsed = [&] {
     return std::chrono::duration_cast<std::chrono::seconds>(std::chrono::steady_clock::now() - start);
   };
-  std::uint64_t counted = 0, failures = 0;
-  int exit_code = 0;
+  std::uint64_t counted = 0;
   simulator.run(first, UINT64_MAX - 1, [&](const Result& result) {
     if (!result.skipped()) ++counted;
-    if (result.failed()) {
-      if (failures++ == 0) exit_code = result.exit_code;
-      keep_failure(simulator, first, result, directory);
-    }
-    return elapsed() < length && failures < (stop_at_failure ? 1 : most_kept_failures);
+    if (result.failed()) failures->keep(simulator, first, result, std::to_string(result.seed));
+    return elapsed() < length && !failures->are_enough();
   });
   const int summary_code = simulator.summarize(first.words);
-  fmt::print("{} seeds in {} s, {} failed\n", counted, elapsed().count(), failures);
-  return exit_code != 0 ? exit_code : summary_code;
+  fmt::print("{} seeds in {} s, {} failed\n", counted, elapsed().count(), failures->count());
+  return failures->count() > 0 ? failures->exit_code() : summary_code;
 }
 
 }  // namespace sd::runs

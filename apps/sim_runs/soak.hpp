@@ -14,7 +14,26 @@ std::string check_soak_time(const std::string& text);
 // Far above the seeds that tests and people choose.
 std::uint64_t random_first_seed();
 
-// The directory defaults to soak-failures. Returns the exit code of the first failure, or that of the summary.
+// The failures of a soak or a search, each of which is printed and saved.
+class Failures {
+ public:
+  // Creates the directory, which defaults to soak-failures. Prints why if it cannot.
+  static std::optional<Failures> open(std::string directory, bool stop_at_first);
+
+  // The file is named OUTCOME-NAME.txt.
+  void keep(const Simulator& simulator, Run run, const Result& result, const std::string& name);
+  bool are_enough() const { return count_ >= most_; }
+  std::uint64_t count() const { return count_; }
+  int exit_code() const { return exit_code_; }  // of the first one
+  const std::string& directory() const { return directory_; }
+
+ private:
+  std::string directory_;
+  std::uint64_t count_ = 0, most_ = 0;
+  int exit_code_ = 0;
+};
+
+// Returns the exit code of the first failure, or that of the summary.
 int soak(Simulator& simulator, const Run& first, std::chrono::seconds length, std::string directory,
          bool stop_at_failure);
 

@@ -1,0 +1,57 @@
+#include "hunt.hpp"
+
+#include <fmt/format.h>
+
+#include "apps/sheepsim/cluster_simulator.hpp"
+#include "apps/sim_runs/soak.hpp"
+#include "stored_corpus.hpp"
+
+namespace sd::sim {
+
+namespace hunting {
+
+int report_error(const std::string& error) {
+  fmt::print(stderr, "{}\n", error);
+  return 1;
+}
+
+void print_summary(const Search& search, std::uint64_t failures) {
+  std::uint64_t all_runs = 0;
+  for (const Search::Lane& lane : search.lanes()) {
+    fmt::print("{:<10} {:>7} runs ({} new seeds) in {:.0f} CPU s reached {} points; {} runs are in the corpus\n",
+               lane.simulator->name, lane.runs, lane.seeds, lane.cpu_s, lane.corpus.points_reached(),
+               lane.corpus.runs().size());
+    all_runs += lane.runs;
+  }
+  fmt::print("{} passed, {} failed\n", all_runs - failures, failures);
+}
+
+}  // namespace hunting
+
+int hunt(const HuntOptions& options) {
+  auto failures = runs::Failures::open(options.failures, options.stop_at_failure);
+  if (!failures) return 1;
+  Search search(options.search);
+  const auto stored = options.corpus.empty() ? StoredCorpus{} : StoredCorpus::open(options.corpus, search);
+  if (!stored) return hunting::report_error(stored.error());
+  fmt::print("seeds from {} and {} stored runs for {} CPU s; failures go to {}\n", options.search.first_seed,
+             stored->loaded(), options.cpu_time.count(), failures->directory());
+  if (!coverage::counts_code()) fmt::print("this build does not count code; the preset \"search\" does\n");
+  const auto next = [&](unsigned) {
+    return search.cpu_s() < static_cast<double>(options.cpu_time.count()) ? std::optional(search.next()) : std::nullopt;
+  };
+  run_jobs(options.processes, next, [&](unsigned, const SeedResult& result) {
+    search.on_result(result);
+    if (!result.failed()) return true;
+    const Job job{result.seed, result.options};
+    failures->keep(ClusterSimulator({result.options}), run_of(job), result_of(job.seed, result.report), name_of(job));
+    return !failures->are_enough();
+  });
+  hunting::print_summary(search, failures->count());
+  if (!options.corpus.empty())
+    if (const auto saved = stored->save(search); !saved)
+      return std::max(hunting::report_error(saved.error()), failures->exit_code());
+  return failures->exit_code();
+}
+
+}  // namespace sd::sim
