@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from runner import Load, Step
 
 SIM, SERVICESIM = "build/sim/bin/sheepsim", "build/sim/bin/servicesim"
+SEARCH = "build/search/bin/sheepsim"  # it also counts the code that a run reaches
 SERVICES = ("s3", "nfs")
 
 # Seeds with chosen features: a name, the words for sheepsim, and the last seed of the long tier.
@@ -82,5 +83,6 @@ def all_steps() -> Iterator[Step]:
     yield same_traces("sim debug, same traces", "debug", "--seeds 1..2")
     yield same_traces("sim two clusters debug, same traces", "debug", "--protection --seeds 1..1")
     yield same_traces("sim compilers agree", "sim-clang", "--seeds 1..400")
+    yield same_traces("sim search, same traces", "search", "--seeds 1..100")
     yield same_traces("arm64 same traces", "arm64", "--seeds 1..40", "emulated")
     yield same_traces("arm64 same traces, two clusters", "arm64", "--protection --seeds 1..5", "emulated")

@@ -18,9 +18,12 @@ import results
 import simulations
 import steps
 from job import CANNOT_RUN_HERE, Job, exit_on_signals, stop_all
-from simulations import SERVICESIM, SIM
+from simulations import SEARCH, SERVICESIM, SIM
 
 ROUND_S, ROUND_TIMEOUT_S = 15, 1800
+SEARCH_S = 600  # a search first repeats its corpus, so its rounds are long
+MUTANTS_S, MUTANTS_FROM_S = 600, 3600  # a round with its build; the shortest soak that has such rounds by default
+CORPUS = "soak-corpus"
 MAX_FAILURES = 20  # a broken build must not fill the drive
 # Every seed draws its own features. Forcing some of these makes their rare combinations common.
 FEATURES = [words for _, words, _ in simulations.FEATURES] + [
@@ -33,6 +36,7 @@ class Round:
     command: str
     replay: str = ""  # with the files that a failure has left in $saved; by default the command itself
     real_nodes: bool = False
+    length_s: int = ROUND_S  # an estimate
 
 
 Kind = tuple[float, Callable[[int, Path], Round]]  # its share of the time, and a round for a seed and a directory
@@ -55,6 +59,17 @@ def cluster(seed: int, directory: Path) -> Round:
             return simulator(SIM, " ".join(words))(seed, directory)
 
 
+def search(length_s: int) -> Callable[[int, Path], Round]:
+    return lambda seed, out: Round(
+        f"{SEARCH} --search {length_s} --seed {seed} --corpus {CORPUS} --out {quote(str(out))}",
+        replay_each(f"{SEARCH} --replay", "*.txt"), length_s=length_s)
+
+
+def mutants(seed: int, directory: Path) -> Round:
+    survivors = quote(str(directory.parent / "surviving-mutants.txt"))
+    return Round(f"SD_JOBS=1 scripts/mutate.sh --count 12 --seed {seed} --survivors {survivors}", length_s=MUTANTS_S)
+
+
 def properties(seed: int, _: Path) -> Round:
     return Round(f"RC_PARAMS=seed={seed} build/sim/bin/prop_test")
 
@@ -72,16 +87,18 @@ def real_nodes(name: str, options: str) -> Callable[[int, Path], Round]:
 
 
 KINDS: dict[str, Kind] = {
-    "cluster": (10, cluster),
-    "protection": (2, simulator(f"{SIM} --protection")),
-    "disasters": (2, simulator(f"{SIM} --disasters")),
+    "search": (16, search(SEARCH_S)),
+    "mutants": (3, mutants),
+    "cluster": (3, cluster),
+    "protection": (1, simulator(f"{SIM} --protection")),
+    "disasters": (1, simulator(f"{SIM} --disasters")),
     "s3": (1, simulator(f"{SERVICESIM} s3")),
     "nfs": (1, simulator(f"{SERVICESIM} nfs")),
     "fuzz": (4, fuzz),
     "properties": (0.5, properties),
     "chaos": (3, real_nodes("chaos", "--short")),
     "restarts": (1, real_nodes("restarts", "--restarts 1"))}
-BUILDS = {"fuzz": "build debug", "properties": "build sim, tests"}  # besides "build sim"
+BUILDS = {"search": "build search", "fuzz": "build debug", "properties": "build sim, tests"}  # besides "build sim"
 
 
 def keep_failure(directory: Path, failed: Round, log: str) -> None:
@@ -106,7 +123,7 @@ def soak(kinds: dict[str, Kind], length_s: int, jobs: int, out: Path) -> tuple[i
         directory = out / f"{kind}-{seed}"
         directory.mkdir(parents=True)
         each = kinds[kind][1](seed, directory)
-        spent[kind] += ROUND_S  # corrected when it ends
+        spent[kind] += each.length_s  # corrected when it ends
         running[Job(each.command, directory / "log", ROUND_TIMEOUT_S, not each.real_nodes)] = kind, each
 
     try:
@@ -117,11 +134,12 @@ def soak(kinds: dict[str, Kind], length_s: int, jobs: int, out: Path) -> tuple[i
             for job, code in [(job, code) for job in running if (code := job.poll()) is not None]:
                 kind, ended = running.pop(job)
                 log = job.log.read_text(errors="replace")
-                spent[kind] += time.monotonic() - job.start - ROUND_S
+                spent[kind] += time.monotonic() - job.start - ended.length_s
                 if code == CANNOT_RUN_HERE:
                     print(f"{kind}: {log.strip()}", flush=True)
                     spent[kind] = float("inf")
                 if code in (0, CANNOT_RUN_HERE):
+                    print(*re.findall(r"^SURVIVED .*\n", log, re.MULTILINE), sep="", end="", flush=True)
                     passed[kind] += results.count(log, code)[0]
                     shutil.rmtree(job.log.parent)
                 else:
@@ -150,7 +168,10 @@ def main(length: str, only: str, out: str, jobs: str) -> int:
             return 1
     exit_on_signals()
     length_s = int(parsed[1]) * {"m": 60, "h": 3600, "d": 86400}.get(parsed[2], 1)
-    passed, failed = soak({name: KINDS[name] for name in names}, length_s, int(jobs), Path(out))
+    kinds = {name: KINDS[name] for name in names if only or name != "mutants" or length_s >= MUTANTS_FROM_S}
+    if "search" in kinds:
+        kinds["search"] = (KINDS["search"][0], search(min(SEARCH_S, length_s // 4 + 1)))
+    passed, failed = soak(kinds, length_s, int(jobs), Path(out))
     print(f"\n{passed} passed, {failed} failed")
     return int(failed > 0 or passed == 0)
 

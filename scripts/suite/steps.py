@@ -32,6 +32,7 @@ def builds() -> Iterator[Step]:
     yield build("release", "programs documents")
     yield build("release", "all", ", tests")
     yield build("sim-clang", "sheepsim")
+    yield build("search", "sheepsim")
     yield build("tsan", f"sheep {test_programs(unit_tests.TSAN_PROGRAMS)}")
     yield Step("build arm64", "scripts/toolchain/build-arm64.sh", Load.ALL_CPUS)
 
