@@ -320,6 +320,7 @@
   X(mirror_trashes_unsent, "a failback trashes a VDI that the peer never had")                                        \
   X(mirror_forgets_seed, "a resumed transfer takes a seeded staging VDI for an empty one")                            \
   X(mirror_never_refills, "a primary's lost blocks stay lost")                                                        \
+  X(demotion_hides_remedy, "a demotion that meets a lost block advises commands that are refused")                    \
   X(refill_with_base, "a lost block that was never sent gets the secondary's older data")                             \
   X(refill_past_snapshot, "a lost block of a later snapshot gets the cut's data")                                     \
   X(changes_ignore_shrink, "the search for changes misses what a shrink has cut off")                                 \

@@ -133,7 +133,7 @@ bool Round::on_target(Step step, std::string_view bytes) {
 
 void Round::start_transfer(const std::optional<client::MirrorTarget>& target) {
   ticket_->progress.sent_bytes += std::exchange(setup_bytes_, 0);
-  transfer_.emplace(options_, history_, plan_, *ticket_, target);
+  transfer_.emplace(options_, history_, plan_, *ticket_, target, job_.view.role == cluster::MirrorRole::demoting);
 }
 
 }  // namespace sd::mirror

@@ -8,11 +8,12 @@
 namespace sd::mirror {
 
 Transfer::Transfer(const Options& options, History& history, client::MirrorPlan plan,
-                   const client::MirrorTicket& ticket, const std::optional<client::MirrorTarget>& target)
+                   const client::MirrorTicket& ticket, const std::optional<client::MirrorTarget>& target, bool demoting)
     : options_(options),
       ticket_(ticket.ticket),
       by_blocks_(target.has_value()),
       follows_failure_(history.failures > 0),
+      demoting_(demoting),
       progress_(ticket.progress),
       scan_(std::move(plan), ticket, target),
       batch_limit_(follows_failure_ ? 1 : options.batch_objects),
@@ -39,6 +40,14 @@ void Transfer::send(Query query, Queries& out) {
 std::string Transfer::object_text(std::uint64_t object) const {
   const auto [vdi, index] = client::place_in(scan_.manifest(), object);
   return "object " + std::to_string(index) + " of VDI " + cluster::in_quotes(scan_.manifest().vdis[vdi].name);
+}
+
+// A cluster that is being demoted refuses both writes and a restart.
+std::string Transfer::remedy_for_loss() const {
+  if (demoting_ && !SD_BUG(demotion_hides_remedy))
+    return "undo the demotion with `dog mirror promote --force` on the demoted cluster, overwrite or trim the blocks, "
+           "then run `dog mirror sync --restart`";
+  return "overwrite or trim them, then run `dog mirror sync --restart`";
 }
 
 // --- Reading and writing
@@ -152,8 +161,7 @@ std::string Transfer::on_unreadable_source(const Reading& reading) {
   const Work& work = reading.task.work;
   if (reading.task.method == Method::blocks || reading.task.is_retry || work.doubtful ||
       (!by_blocks_ && work.changed().any()))
-    return reading.cut_error + "; if blocks of " + object_text(work.object) +
-           " are lost, overwrite or trim them, then run `dog mirror sync --restart`";
+    return reading.cut_error + "; if blocks of " + object_text(work.object) + " are lost, " + remedy_for_loss();
   retries_.push_back({work, Method::blocks});
   writes_.push_back({Step::probe, client::MirrorDigest{ticket_, work.object}, work.object});
   return {};
@@ -283,7 +291,7 @@ std::string Transfer::on_refusal(const Subject& subject, const client::Failure& 
   else if (step != Step::probe && step != Step::block_digests)
     return why;
   else if (step == Step::probe && scan_.manifest().is_final)
-    return object_text(object) + " has lost blocks on both clusters";
+    return object_text(object) + " has lost blocks on both clusters; " + remedy_for_loss();
   return on_reply(subject, {});
 }
 

@@ -33,7 +33,7 @@ class Transfer {
 
   // There is no `target` below repairs_level, which has digests only of whole objects.
   Transfer(const Options& options, History& history, client::MirrorPlan plan, const client::MirrorTicket& ticket,
-           const std::optional<client::MirrorTarget>& target);
+           const std::optional<client::MirrorTarget>& target, bool demoting);
 
   // To be called after each reply and at next_deadline(). `rate` is in bytes per second; 0: no limit. After it has
   // requested Step::advance it does nothing until next_batch().
@@ -98,12 +98,14 @@ class Transfer {
   void record(Queries& out);
   std::string on_digest(std::uint64_t object, const std::string& digest);
   std::string object_text(std::uint64_t object) const;
+  std::string remedy_for_loss() const;
   void send(Query query, Queries& out);
 
   const Options& options_;
   const std::uint64_t ticket_;
   const bool by_blocks_;  // the target is at repairs_level
   const bool follows_failure_;
+  const bool demoting_;  // also while a cut before the final one is sent
   cluster::MirrorProgress progress_;
   ChangeScan scan_;
   Batch batch_;
