@@ -116,23 +116,29 @@ constexpr Steering of_one_cluster[] = {
 constexpr std::string_view small_pair =
     "faults=none chaos_ms=6000 trims=0 lagging_logs=0 skewed_clocks=0 jumping_clocks=0 link_faults=0 corruption=0 "
     "full_target=0 rollbacks=0 deletions=0 resizes=0 conversions=0 acls=0 flattens=0 member_changes=0 schedules=0 "
-    "backups=0 switch_overs=0 forced_promotions=0 clones=0 damage=0 archive_damage=0";
+    "backups=0 switch_overs=0 forced_promotions=0 clones=0 damage=0 archive_damage=0 target_outages=0 "
+    "idle_vdis=0 disks=0 dense=1";
 
 constexpr Steering of_two_clusters[] = {
     {SimBug::backup_counts_unsaved, "backups=1 chaos_ms=10000"},
     {SimBug::backup_ignores_trims, "backups=1 trims=1 chaos_ms=10000"},
-    {SimBug::backup_trusts_listing, "backups=1 archive_damage=1 chaos_ms=12000"},
+    {SimBug::backup_trusts_listing, "backups=1 archive_damage=1 idle_vdis=1"},
     {SimBug::backup_waits_for_ever, "backups=1 damage=1 chaos_ms=12000"},
+    {SimBug::changes_ignore_shrink, "resizes=1"},
+    {SimBug::demotion_hides_remedy, "damage=1 switch_overs=1"},
     {SimBug::group_partial_rollback, "rollbacks=1"},
     {SimBug::group_without_barrier, "lagging_logs=1"},
     {SimBug::mirror_commits_early, ""},
+    {SimBug::mirror_hands_over_damage, "damage=1 switch_overs=1"},
     {SimBug::mirror_loses_last_writes, "switch_overs=1"},
     {SimBug::mirror_merges_primaries, "forced_promotions=1"},
     {SimBug::mirror_never_refills, "damage=1"},
     {SimBug::mirror_sends_everything, ""},
-    {SimBug::mirror_skips_digest, "member_changes=1 clones=1 chaos_ms=10000"},
+    {SimBug::mirror_skips_checksum, "corruption=1"},
+    {SimBug::mirror_skips_digest, "clones=1"},
     {SimBug::mirror_target_writable, "switch_overs=1"},
-    {SimBug::mirror_unflushed_progress, "faults=power_all,dark_takeover chaos_ms=10000"},
+    {SimBug::mirror_unflushed_progress, "target_outages=1"},
+    {SimBug::refill_with_base, "damage=1"},
     {SimBug::schedule_deletes_foreign, "schedules=1"},
     {SimBug::schedule_hides_missed_run, "schedules=1 faults=power_all"},
     {SimBug::schedule_prunes_by_wall_clock, "schedules=1 jumping_clocks=1"},

@@ -31,17 +31,15 @@ void Auditor::want(const cluster::Vdi& vdi, Time delay) {
 }
 
 // A mirror repairs its VDIs, but not the snapshots and clones that were made of them.
-bool Auditor::may_stay_damaged(std::uint64_t identity, const Reply& reply) const {
-  const auto* failure = reply ? std::get_if<client::Failure>(&*reply) : nullptr;
-  const cluster::Vdi* vdi = identities_of(site_.state())[identity];
-  return site_.was_damaged && site_.mirror() && failure && failure->error == client::SdError::eio && vdi &&
-         std::ranges::count(context_.plan.local, vdi->name) == 0 && !vdi->tag.starts_with(cluster::mirror_prefix) &&
-         !(vdi->is_disk() && cluster::has_member(*site_.mirror(), vdi->name));
+bool Auditor::must_be_repaired(const cluster::Vdi& vdi) const {
+  return context_.healed && site_.mirror() &&
+         (vdi.tag.starts_with(cluster::mirror_prefix) ||
+          (vdi.is_disk() && cluster::has_member(*site_.mirror(), vdi.name)));
 }
 
-void Auditor::read(std::uint64_t identity, std::uint32_t first) {
+void Auditor::read(std::uint64_t identity, std::uint32_t first, std::uint32_t step) {
   const cluster::Vdi* vdi = identities_of(site_.state())[identity];
-  const std::uint32_t end = vdi ? std::min(first + region_cells, context_.plan.cells_within(vdi->size)) : 0;
+  const std::uint32_t end = vdi ? std::min(first + step, context_.plan.cells_within(vdi->size)) : 0;
   if (first >= end) {
     reading_.erase(identity);
     return;
@@ -50,19 +48,23 @@ void Auditor::read(std::uint64_t identity, std::uint32_t first) {
                                 (end - first) * cell_bytes};
   const std::string name = site_.name + "/" + vdi->full_name();
   site_.call(request, [=, this, began = context_.now, is_live = vdi->is_disk()](const Reply& reply) {
-    const client::Data* data = data_of(reply);
-    if (!data && may_stay_damaged(identity, reply)) return read(identity, first + region_cells);
-    if (!data) {
-      last_error_ = name + ": " + error_of(reply);
-      return context_.after(milliseconds(500), [=, this] { read(identity, first); });
+    Image live{.name = name, .taken = began, .sealed = context_.now};
+    if (is_live) live.timeline = &inventory_.timeline(identity);
+    Image& image = is_live ? live : inventory_.image(identity);
+    const auto go_on = [&] { read(identity, first + step, (first + step) % region_cells == 0 ? region_cells : step); };
+    if (const client::Data* data = data_of(reply)) {
+      history_.on_read(name, image, first, data->bytes);
+      return go_on();
     }
-    if (is_live) {
-      Image now{.name = name, .timeline = &inventory_.timeline(identity), .taken = began, .sealed = context_.now};
-      history_.on_read(name, now, first, data->bytes);
-    } else {
-      history_.on_read(name, inventory_.image(identity), first, data->bytes);
+    last_error_ = name + ", cell " + std::to_string(first) + ": " + error_of(reply);
+    if (const cluster::Vdi* now = identities_of(site_.state())[identity]; now && is_io_error(reply)) {
+      if (step > block_cells) return read(identity, first, block_cells);
+      const auto block = static_cast<std::uint32_t>(context_.plan.offset_of(first) / limits::block_size);
+      if (!site_.losses.excuses(now->vid, image, block)) return site_.fail("no damage explains " + last_error_);
+      context_.count(Count::lost_blocks_read);
+      if (!must_be_repaired(*now)) return go_on();
     }
-    read(identity, first + region_cells);
+    context_.after(milliseconds(500), [=, this] { read(identity, first, step); });
   });
 }
 

@@ -1,4 +1,5 @@
 // Reads each VDI and snapshot of a cluster when it appears, and others at random, for History to judge.
+// A block may fail only if Losses excuses it.
 #pragma once
 #include <set>
 #include <string>
@@ -15,8 +16,9 @@ class Auditor {
 
  private:
   void want(const cluster::Vdi& vdi, Time delay);
-  bool may_stay_damaged(std::uint64_t identity, const Reply& reply) const;
-  void read(std::uint64_t identity, std::uint32_t first);
+  bool must_be_repaired(const cluster::Vdi& vdi) const;
+  // From cell `first` to the end, in requests of `step` cells within that region.
+  void read(std::uint64_t identity, std::uint32_t first, std::uint32_t step = region_cells);
 
   Context& context_;
   Cluster& site_;

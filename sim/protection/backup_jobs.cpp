@@ -10,8 +10,10 @@ namespace sd::sim::protection {
 
 void BackupJobs::begin() {
   for (const auto& node : site_.world.nodes) poll_later(node->id());
-  context_.during_faults(seconds(5), [this] { down_until_ = context_.now + context_.below(seconds(4)); });
-  if (context_.plan.archive_damage) context_.during_faults(seconds(1), [this] { strike(); });
+  context_.during_faults(seconds(5),
+                         [this] { down_until_ = context_.now + context_.below(seconds(context_.plan.dense ? 1 : 4)); });
+  only_evident_ = context_.plan.archive_damage && context_.one_in(2);
+  if (context_.plan.archive_damage) context_.repeat(seconds(1), [this] { strike(); });
   site_.log.observers.emplace_back([this](const Transition& change) { on_transition(change); });
 }
 
@@ -31,7 +33,9 @@ void BackupJobs::on_transition(const Transition& change) {
 
 void BackupJobs::strike() {
   using enum BackupArchive::Damage;
-  const auto kind = context_.one_in(12) ? rotten : context_.any_of(std::array{deleted, truncated, overwritten});
+  const auto kind = only_evident_         ? context_.any_of(std::array{deleted, truncated})
+                    : context_.one_in(12) ? rotten
+                                          : context_.any_of(std::array{deleted, truncated, overwritten});
   const std::string file = archive_->damage(kind, context_.below(1u << 30));
   if (file.empty()) return;
   site_.world.trace("faults", "damage of kind " + std::to_string(static_cast<int>(kind)) + " to " + file);

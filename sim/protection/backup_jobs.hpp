@@ -66,6 +66,7 @@ class BackupJobs {
   std::optional<Attempt> attempt_;  // it has the archive's lock
   std::map<std::uint64_t, Run> runs_;
   Time down_until_ = 0;
+  bool only_evident_ = false;  // damage changes sizes, so no rot excuses a wrong verdict
   bool was_damaged_ = false, has_rot_ = false;
 };
 

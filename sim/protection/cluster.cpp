@@ -1,6 +1,7 @@
 #include "sim/protection/cluster.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "core/compat/frames.hpp"
 #include "core/health/cluster_check.hpp"
@@ -17,6 +18,11 @@ const cluster::Mirror* mirror_in(const cluster::State& state) {
   return state.mirrors.empty() ? nullptr : &state.mirrors.by_name.at(mirror_name);
 }
 
+bool is_io_error(const Reply& reply) {
+  const auto* failure = reply ? std::get_if<client::Failure>(&*reply) : nullptr;
+  return failure && failure->error == client::SdError::eio;
+}
+
 Cluster::Cluster(Context& context, std::size_t number)
     : name(number == 0 ? "a" : "b"),
       context_(context),
@@ -25,7 +31,7 @@ Cluster::Cluster(Context& context, std::size_t number)
       caller(context, world),
       epoch_(a_full_hour - seconds(context.decisions.seed() % 30)) {
   world.watcher = this;
-  if (context.sink) log.observers.emplace_back([this](const Transition& change) { trace_entries(change); });
+  log.observers.emplace_back([this](const Transition& change) { on_transition(change); });
   log.on_append = [this](MachineId leader, const cluster::CommandBody& command) { on_append(leader, command); };
   for (const auto& node : world.nodes)
     node->set_wall_clock(epoch_ + context.below(context.plan.skewed_clocks ? seconds(8) : milliseconds(5)));
@@ -36,6 +42,18 @@ Cluster::~Cluster() = default;
 
 void Cluster::line(Time, std::string_view lane, std::string_view text) {
   context_.trace(name + "/" + std::string(lane), text);
+}
+
+void Cluster::on_transition(const Transition& change) {
+  if (context_.sink) trace_entries(change);
+  if (context_.plan.damage) losses.on_transition(change, context_.now);
+  const auto stage_of = [](const cluster::Mirror& mirror) {
+    const cluster::MirrorTransfer& transfer = mirror.transfer;
+    return std::tuple(mirror.role, mirror.next_serial, mirror.current, mirror.vdis.members.size(), transfer.index,
+                      transfer.progress.objects, transfer.seeded_until, transfer.erased);
+  };
+  const cluster::Mirror *before = mirror_in(change.before), *after = mirror_in(change.after);
+  if (before && after && stage_of(*before) != stage_of(*after)) context_.on_event();
 }
 
 void Cluster::trace_entries(const Transition& change) {
@@ -78,8 +96,8 @@ void Cluster::on_all_lost_power() {
 void Cluster::begin_faults() {
   faulty_ = true;
   world.faults->begin(context_.now + context_.plan.chaos);
-  if (context_.plan.jumping_clocks) context_.during_faults(seconds(3), [this] { jump_clocks(); });
-  if (context_.plan.full_target) context_.during_faults(seconds(3), [this] { fill_drives(); });
+  if (context_.plan.jumping_clocks) context_.repeat(seconds(3), [this] { jump_clocks(); });
+  if (context_.plan.full_target) context_.repeat(seconds(3), [this] { fill_drives(); });
   if (world.mover) context_.during_faults(milliseconds(500), [this] { world.mover->poll(); });
 }
 

@@ -6,10 +6,12 @@
 #include "sim/checkers/log_follower.hpp"
 #include "sim/protection/caller.hpp"
 #include "sim/protection/context.hpp"
+#include "sim/protection/losses.hpp"
 
 namespace sd::sim::protection {
 
 const cluster::Mirror* mirror_in(const cluster::State& state);  // null: none
+bool is_io_error(const Reply& reply);
 
 class Cluster final : Watcher, TraceSink {
  public:
@@ -40,12 +42,13 @@ class Cluster final : Watcher, TraceSink {
   LogFollower log;
   Caller caller;
   std::vector<std::function<void()>> power_observers;  // called when all nodes lose power
-  bool was_damaged = false;                            // see CopyDamage
+  Losses losses;
 
  private:
   void on_step(const NodeMachine& machine) override { log.on_step(context_.now, machine); }
   void on_all_lost_power() override;
   void line(Time at, std::string_view lane, std::string_view text) override;
+  void on_transition(const Transition& change);
   void trace_entries(const Transition& change);
   void on_append(MachineId leader, const cluster::CommandBody& command);
   void delay_log(MachineId leader);

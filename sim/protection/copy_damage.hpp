@@ -1,7 +1,6 @@
-// Destroys blocks of either side's VDIs in all their copies, and waits until the mirror has repaired them.
+// Destroys blocks of either side's mirrored VDIs in all their copies, whatever the roles are, and whether or not the
+// other side has them. Each cluster's Losses records them.
 #pragma once
-#include <set>
-
 #include "sim/protection/cluster.hpp"
 
 namespace sd::sim::protection {
@@ -10,14 +9,14 @@ class CopyDamage {
  public:
   CopyDamage(Context& context, Clusters sites) : context_(context), sites_(sites) {}
   void begin();
-  std::string waiting_for();
 
  private:
-  void strike(Cluster& site, std::uint64_t offset);
+  void strike(Cluster& site);
+  void destroy(Cluster& site, const cluster::Vdi& entry, std::uint32_t block);
 
   Context& context_;
   Clusters sites_;
-  std::set<std::string> readable_;  // since the faults ended
+  bool spares_unsent_ = false;  // an unsent block stops the transfers, and with them the repairs
 };
 
 }  // namespace sd::sim::protection

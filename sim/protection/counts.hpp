@@ -44,6 +44,10 @@
   X(copies_seeded)                    \
   X(copies_damaged)                   \
   X(originals_damaged)                \
+  X(lost_blocks_read)                 \
+  X(lost_blocks_trimmed)              \
+  X(stopped_transfers_restarted)      \
+  X(damaged_copies_promoted)          \
   X(lag_findings)                     \
   X(planned_switch_overs)             \
   X(forced_promotions)                \

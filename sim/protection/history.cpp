@@ -48,7 +48,20 @@ std::optional<std::uint64_t> certain_value(const Image* image, std::uint32_t cel
   return values.size() == 1 ? *values.begin() : std::nullopt;
 }
 
+bool is_newer(const Image* image, std::uint32_t cell, Time since) {
+  if (!image) return false;
+  bool newer = true;
+  const Write* required = each_candidate(*image, cell, [&](const Write& write) { newer &= write.began > since; });
+  return newer && (required || is_newer(image->timeline->base, cell, since));
+}
+
 }  // namespace
+
+bool is_overwritten(const Image& image, std::uint32_t block, Time since) {
+  for (std::uint32_t cell = block * block_cells; cell < (block + 1) * block_cells; ++cell)
+    if (!is_newer(&image, cell, since)) return false;
+  return true;
+}
 
 std::uint64_t changed_bytes(const Image* from, const Image& to) {
   std::set<std::uint32_t> blocks;

@@ -59,6 +59,8 @@ struct Image {
 
 // Of the blocks that may differ. A null image is empty.
 std::uint64_t changed_bytes(const Image* from, const Image& to);
+// Whether each cell of the block must hold a write that began after `since`.
+bool is_overwritten(const Image& image, std::uint32_t block, Time since);
 
 class History {
  public:

@@ -71,6 +71,7 @@ void MirrorChecker::on_promotion(const Transition& change, Side& side, Side& pee
   side.demoted = never;
   if (change.did<cluster::ControlMirror>()->force) {
     last_forced_ = context_.now;
+    if (mirror_in(change.after)->is_damaged()) context_.count(Count::damaged_copies_promoted);
     return context_.count(Count::forced_promotions);
   }
   // This side cannot know what was forced after its cut was taken.
@@ -90,6 +91,7 @@ void MirrorChecker::on_promotion(const Transition& change, Side& side, Side& pee
 void MirrorChecker::on_switch(const Transition& change, Side& side, Side& peer) {
   const cluster::Mirror& mirror = *mirror_in(change.after);
   if (side.has_unsent_writes) return side.site->fail("a transfer overwrites a side that was promoted");
+  if (mirror.promotable && mirror.is_damaged()) side.site->fail("a switch-over ends on a copy with known damage");
   if (mirror.vdis.members != cuts_.at(mirror.current).members)
     side.site->fail("the target has other VDIs than its cut");
   for (const auto& [name] : mirror.vdis.members) {
@@ -131,8 +133,9 @@ void MirrorChecker::check_lag(const Transition& change, const Side& side) {
 void MirrorChecker::check_bytes(const cluster::Mirror& before, const Side& side) {
   const cluster::MirrorManifest& manifest = before.transfer.manifest;
   if (manifest.base == 0 && before.current != 0) side.site->fail("a transfer is not incremental");
-  const bool repairs = sides_[0].site->was_damaged || sides_[1].site->was_damaged;
+  const bool repairs = !sides_[0].site->losses.empty() || !sides_[1].site->losses.empty();
   if (side.disturbed || repairs || manifest.base == 0) return;
+  if (mismatched_.contains(before.transfer.ticket)) side.site->fail("the copy differs, although nothing damaged it");
   std::uint64_t changed = 0;
   for (const cluster::MirroredVdi& vdi : manifest.vdis) {
     const bool joined = context_.plan.member_changes && vdi.name == context_.plan.mirrored.back() && !vdi.incremental;
@@ -149,10 +152,13 @@ void MirrorChecker::check_bytes(const cluster::Mirror& before, const Side& side)
 }
 
 std::string MirrorChecker::waiting_for(Time since) const {
+  constexpr std::uint32_t longest_awaited_s = 4;
   for (const Side& side : sides_) {
     const cluster::Mirror& mirror = *side.site->mirror();
     if (!mirror.error.empty()) return "the mirror fails: " + mirror.error;
     if (!mirror.sends() && side.received <= since) return "the mirror does not catch up";
+    if (mirror.sends() && mirror.verify_period_s() <= longest_awaited_s && mirror.verified_s == 0)
+      return "the mirror does not verify its copy";
     if (side.site->has_finding("MIRROR_SPLIT_BRAIN")) return "a split brain is still reported";
     const auto snapshots = std::ranges::count_if(
         side.site->state().snapshots(), [](const auto& each) { return each.first.contains(cluster::mirror_prefix); });

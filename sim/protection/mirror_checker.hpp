@@ -1,12 +1,15 @@
 // The promises of a mirror, beyond the data that History judges:
 // - The target switches all VDIs at once to a newer cut, with its sizes and attributes.
-// - A planned switch-over loses no acknowledged write, and never leaves two primaries.
+// - A planned switch-over loses no acknowledged write, never leaves two primaries, and hands over no known damage.
+// - A verification with a short period completes.
 // - A side that was promoted keeps its VDIs until the other side has them, or until its operator discards them.
-// - An undisturbed transfer sends at most 1.2 times the changed blocks, also after a failback.
+// - An undisturbed transfer sends at most 1.2 times the changed blocks, also after a failback. Its verification finds no
+//   difference, which it would repair in silence.
 // - With correct clocks, the lag is the age of the target's cut, and a finding beyond its limit.
 #pragma once
 #include <array>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,6 +21,7 @@ class MirrorChecker {
  public:
   MirrorChecker(Context& context, History& history, Clusters sites, std::array<Inventory*, 2> inventories);
   void on_write_sent(std::uint64_t ticket, std::uint64_t bytes) { sent_bytes_[ticket] += bytes; }
+  void on_mismatch(std::uint64_t ticket) { mismatched_.insert(ticket); }
   void on_corruption(std::size_t target) { sides_[target].disturbed = true; }
   // Until the target has a cut that was taken after `since`.
   std::string waiting_for(Time since) const;
@@ -48,6 +52,7 @@ class MirrorChecker {
   std::array<Side, 2> sides_;
   Time last_forced_ = 0;
   std::map<std::uint64_t, std::uint64_t> sent_bytes_;              // by ticket
+  std::set<std::uint64_t> mismatched_;                             // tickets
   std::map<std::uint64_t, Taken> cuts_;                            // by serial
   std::map<std::string, std::map<std::string, Time>> attributes_;  // of each VDI, and until when a primary had them
 };

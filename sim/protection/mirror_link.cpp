@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cstring>
+
+#include "core/api/mirror_wire.hpp"
 #include "core/compat/frames.hpp"
 
 namespace sd::sim::protection {
@@ -13,9 +15,9 @@ MirrorLink::MirrorLink(Context& context, Clusters sites, std::size_t source, Mir
       target_number_(1 - source),
       checker_(checker),
       processes_(source_.world.nodes.size()) {
-  options_.poll = milliseconds(300);
-  options_.heartbeat = options_.max_backoff = seconds(1);
-  options_.timeout = seconds(2);
+  options_.poll = milliseconds(context.plan.dense ? 100 : 300);
+  options_.heartbeat = options_.max_backoff = milliseconds(context.plan.dense ? 300 : 1000);
+  options_.timeout = seconds(context.plan.dense ? 1 : 2);
   options_.min_backoff = milliseconds(100);
   options_.batch_objects = 1u << context.below(3);
 }
@@ -24,14 +26,15 @@ void MirrorLink::begin() {
   start_agents();
   target_.log.observers.emplace_back([this](const Transition& change) {
     // Progress that was just recorded must survive a power loss.
-    const bool may_lose_power = (target_.world.config.faults & bit(FaultClass::power_all)) != 0;
-    if (may_lose_power && change.did<cluster::AdvanceTransfer>() && context_.one_in(6))
+    const bool may_lose_power =
+        context_.plan.target_outages || (target_.world.config.faults & bit(FaultClass::power_all)) != 0;
+    if (may_lose_power && change.did<cluster::AdvanceTransfer>() && context_.one_in(context_.plan.dense ? 2 : 6))
       context_.after(0, [this] { target_.cut_power(milliseconds(300)); });
   });
   if (!context_.plan.link_faults) return;
-  context_.during_faults(seconds(2), [this] {
+  context_.repeat(seconds(2), [this] {
     fault_ = static_cast<Fault>(context_.below(static_cast<std::uint64_t>(Fault::count)));
-    fault_until_ = context_.now + context_.below(seconds(4));
+    fault_until_ = context_.now + context_.below(milliseconds(context_.plan.dense ? 400 : 4000));
     source_.world.trace("link",
                         "fault " + std::to_string(static_cast<int>(fault_)) + " until " + ms_text(fault_until_));
   });
@@ -87,10 +90,12 @@ void MirrorLink::send(const Route& route, std::string body) {
   const std::uint32_t id = client::decode_header(std::as_bytes(std::span(body))).id;
   const OnReply to_agent = [=, this](const Reply& reply) { deliver(route, id, reply); };
   if (route.to.is_local()) return source_.caller.send(route.node, body, to_agent);
-  inspect(processes_[route.node], body);
+  const bool corrupted = inspect(processes_[route.node], body);
   if (fault() == Fault::drops_requests) return context_.count(Count::link_messages_lost);
-  if (fault() == Fault::resets && context_.one_in(6)) context_.after(latency(), [=] { to_agent({}); });
+  if (fault() == Fault::resets && context_.one_in(context_.plan.dense ? 2 : 6))
+    context_.after(latency(), [=] { to_agent({}); });
   const OnReply across = [=, this](const Reply& reply) {
+    if (corrupted && error_of(reply).empty()) target_.fail("a write is accepted although it was damaged on the way");
     const auto* failure = reply ? std::get_if<client::Failure>(&*reply) : nullptr;
     if (failure && failure->error == client::SdError::no_space) context_.count(Count::refusals_by_full_target);
     if (fault() == Fault::drops_replies) return context_.count(Count::link_messages_lost);
@@ -100,14 +105,19 @@ void MirrorLink::send(const Route& route, std::string body) {
   context_.after(latency(), [=, this] { target_.caller.send(node, body, across); });
 }
 
-void MirrorLink::inspect(Process& process, std::string& body) {
+bool MirrorLink::inspect(Process& process, std::string& body) {
   std::uint32_t number = 0;
   std::uint64_t ticket = 0;
   std::memcpy(&number, &body[client::header_size], sizeof number);
   if (context_.sink)
     source_.world.trace("link", "request " + std::to_string(number) + ", " + std::to_string(body.size()) + " bytes");
-  if (number != client::MirrorCheckedWrite::number) return;
+  const bool is_write = number == client::MirrorCheckedWrite::number;
+  if (!is_write && number != client::MirrorBlockDigests::number) return false;
   std::memcpy(&ticket, &body[client::min_body], sizeof ticket);
+  if (!is_write) {
+    checker_.on_mismatch(ticket);
+    return false;
+  }
   checker_.on_write_sent(ticket, body.size());
 
   if (const std::uint64_t rate = context_.plan.mirror_rate; rate != 0) {
@@ -117,12 +127,18 @@ void MirrorLink::inspect(Process& process, std::string& body) {
     process.paid_until = std::max(process.paid_until, context_.now) + seconds(body.size()) / rate;
     context_.count(Count::throttled_requests);
   }
-  if (context_.plan.corruption && !context_.healed && body.size() > limits::block_size && context_.one_in(10)) {
-    body[body.size() / 2] ^= 1;
+  if (context_.plan.corruption && !context_.healed && body.size() > limits::block_size &&
+      context_.one_in(context_.plan.dense ? 3 : 10)) {
+    // A write ends with its data and the table of their places.
+    const std::uint64_t span = context_.one_in(4) ? limits::block_size : client::MirrorExtent::packed_size;
+    char& byte = body[body.size() - 1 - context_.below(span)];
+    byte = static_cast<char>(byte ^ 1 << context_.below(8));
     source_.world.trace("link", "a bit flips");
     checker_.on_corruption(target_number_);
     context_.count(Count::link_messages_corrupted);
+    return true;
   }
+  return false;
 }
 
 void MirrorLink::deliver(const Route& route, std::uint32_t id, const Reply& reply) {

@@ -1,7 +1,7 @@
 // Runs the mirror agent of each node of one cluster, and carries its requests. An agent pauses and dies with its node.
 //
 // Between the clusters, requests and replies are lost, reordered, corrupted, or delayed until after their agent is
-// gone. The link also checks each agent's rate limit.
+// gone. The link also checks each agent's rate limit, and that the target refuses a corrupted write.
 #pragma once
 #include <map>
 #include <memory>
@@ -36,7 +36,7 @@ class MirrorLink {
   void start_agents();
   void feed(MachineId node, const Input& input);
   void send(const Route& route, std::string body);
-  void inspect(Process& process, std::string& body);
+  bool inspect(Process& process, std::string& body);  // true: it has corrupted the request
   void deliver(const Route& route, std::uint32_t id, const Reply& reply);
   Fault fault() const { return context_.healed || context_.now > fault_until_ ? Fault::none : fault_; }
   Time latency();

@@ -24,33 +24,50 @@ std::string MirrorOperator::set_up() {
     set.group = "vm";
   else
     set.vdis = context_.plan.mirrored;
+  if (context_.plan.member_changes && !set.vdis.empty()) set.vdis.pop_back();  // it joins later
   sites_[0]->order("mirror create", set);
   return "the mirror cannot be created";
 }
 
 void MirrorOperator::begin() {
   loser_ = context_.below(2);
-  context_.during_faults(milliseconds(600), [this] { restore_roles(); });
-  context_.during_faults(seconds(1), [this] { intervene(*context_.any_of(sites_)); });
+  context_.during_faults(milliseconds(context_.plan.dense ? 300 : 600), [this] { restore_roles(); });
+  context_.repeat(seconds(1), [this] { intervene(*context_.any_of(sites_)); });
+  if (context_.plan.switch_overs) context_.repeat(seconds(3), [this] { demote(*context_.any_of(sites_)); });
+  if (context_.plan.member_changes) context_.repeat(seconds(1), [this] { change_members(*context_.any_of(sites_)); });
 }
 
 void MirrorOperator::intervene(Cluster& site) {
   const Plan& plan = context_.plan;
   if (!site.mirror()) return;
   if (site.mirror()->role == cluster::MirrorRole::primary) {
-    if (plan.member_changes && context_.one_in(2)) change_members(site);
-    if (plan.switch_overs && context_.one_in(3)) return site.order("mirror demote", client::MirrorDemote{mirror_name});
     if (context_.one_in(3))
       site.order("mirror sync", client::MirrorSync{mirror_name, context_.one_in(2), context_.one_in(4)});
     return;
   }
-  const bool force = plan.forced_promotions && context_.one_in(3);
-  if (force && context_.one_in(3)) peer_of(site).cut_power(seconds(6));
+  const bool force = plan.forced_promotions && context_.one_in(plan.dense ? 2 : 3);
+  if (force && context_.one_in(plan.dense ? 6 : 3)) peer_of(site).cut_power(seconds(plan.dense ? 1 : 6));
   site.order(force ? "mirror promote --force" : "mirror promote", client::MirrorPromote{mirror_name, force});
+}
+
+void MirrorOperator::demote(Cluster& site) {
+  if (site.mirror() && site.mirror()->role == cluster::MirrorRole::primary)
+    site.order("mirror demote", client::MirrorDemote{mirror_name});
+}
+
+// After damage since the demotion, the refusal advises force on either side.
+void MirrorOperator::promote(Cluster& site) {
+  site.world.trace("operator", "mirror promote");
+  site.call(client::MirrorPromote{mirror_name}, [this, &site](const Reply& reply) {
+    if (!error_of(reply).contains("has lost blocks")) return;
+    if (site.losses.empty()) return site.fail("a promotion is refused for damage that never happened");
+    sites_[1 - loser_]->order("mirror promote --force", client::MirrorPromote{mirror_name, true});
+  });
 }
 
 void MirrorOperator::change_members(Cluster& site) {
   using enum cluster::EditGroup::Action;
+  if (!site.mirror() || site.mirror()->role != cluster::MirrorRole::primary) return;
   Names vdis = context_.plan.mirrored;
   const bool leaves = cluster::has_member(*site.mirror(), vdis.back());
   const std::string what = (leaves ? "mirror remove " : "mirror add ") + vdis.back(), group = site.mirror()->vdis.name;
@@ -60,11 +77,11 @@ void MirrorOperator::change_members(Cluster& site) {
   site.order(what, client::MirrorSet{.name = mirror_name, .vdis = vdis});
 }
 
-// A former member may be in the way of a new copy.
+// A former member or a restored VDI may be in the way of a new copy.
 void MirrorOperator::free_name(Cluster& site) {
-  if (!peer_of(site).mirror()->error.contains("already exists on the target")) return;
-  const std::string& vdi = context_.plan.mirrored.back();
-  site.order("rename " + vdi, client::VdiRename{vdi, "former" + std::to_string(site.state().applied)});
+  for (const auto& [vdi, vid] : site.state().live_disks())
+    if (peer_of(site).mirror()->error.contains("'" + vdi + "' already exists on the target"))
+      site.order("rename " + vdi, client::VdiRename{vdi, "former" + std::to_string(site.state().applied)});
 }
 
 void MirrorOperator::allow_shrink(Cluster& site) {
@@ -94,10 +111,10 @@ std::string MirrorOperator::restore_roles() {
   if (a->role == cluster::MirrorRole::primary || b->role == cluster::MirrorRole::primary) return {};
   for (Cluster* site : sites_) {
     if (!site->mirror()->promotable) continue;
-    site->order("mirror promote", client::MirrorPromote{mirror_name});
+    promote(*site);
     return "a promotion fails";
   }
-  if (!a->sends() && !b->sends() && context_.plan.forced_promotions)
+  if (!a->sends() && !b->sends() && (context_.plan.forced_promotions || context_.plan.damage))
     sites_[1 - loser_]->order("mirror promote --force", client::MirrorPromote{mirror_name, true});
   return "a switch-over does not finish: " + a->error + b->error;
 }

@@ -20,6 +20,8 @@ class MirrorOperator {
   client::MirrorSet remote_of(const Cluster& site) const;
   Cluster& peer_of(const Cluster& site) const { return *sites_[&site == sites_[0] ? 1 : 0]; }
   void intervene(Cluster& site);
+  void demote(Cluster& site);
+  void promote(Cluster& site);
   void change_members(Cluster& site);
   void free_name(Cluster& site);
   void allow_shrink(Cluster& site);

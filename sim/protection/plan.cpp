@@ -9,60 +9,78 @@ namespace sd::sim::protection {
 
 namespace {
 
+// A dense run has one topic, which decides how likely each switch is.
+namespace topic {
+enum : std::uint8_t { groups = 1, clocks = 2, backups = 4, transfers = 8, roles = 16, repairs = 32 };
+constexpr unsigned count = 6;
+}  // namespace topic
+
 struct Switch {
   std::string_view name;
   bool Plan::* flag;
-  std::uint64_t percent;
+  std::uint64_t percent;                 // of the runs that are not dense
+  unsigned mostly_in = 0, often_in = 0;  // topics
 };
 constexpr Switch switches[] = {
-    {"trims", &Plan::trims, 50},
-    {"unaligned", &Plan::unaligned, 25},
-    {"lagging_logs", &Plan::lagging_logs, 60},
-    {"skewed_clocks", &Plan::skewed_clocks, 50},
-    {"jumping_clocks", &Plan::jumping_clocks, 40},
-    {"link_faults", &Plan::link_faults, 60},
-    {"corruption", &Plan::corruption, 25},
+    {"dense", &Plan::dense, 0},
+    {"disks", &Plan::disks, 30},
+    {"trims", &Plan::trims, 50, topic::groups | topic::backups, topic::transfers},
+    {"unaligned", &Plan::unaligned, 25, topic::transfers},
+    {"idle_vdis", &Plan::idle_vdis, 10, topic::backups, topic::repairs},
+    {"lagging_logs", &Plan::lagging_logs, 60, topic::groups},
+    {"skewed_clocks", &Plan::skewed_clocks, 50, topic::clocks},
+    {"jumping_clocks", &Plan::jumping_clocks, 40, topic::clocks},
+    {"link_faults", &Plan::link_faults, 60, topic::transfers, topic::roles | topic::repairs},
+    {"corruption", &Plan::corruption, 25, topic::transfers},
+    {"target_outages", &Plan::target_outages, 15, 0, topic::transfers},
     {"full_target", &Plan::full_target, 15},
-    {"rollbacks", &Plan::rollbacks, 50},
-    {"deletions", &Plan::deletions, 50},
-    {"resizes", &Plan::resizes, 30},
-    {"conversions", &Plan::conversions, 20},
+    {"rollbacks", &Plan::rollbacks, 50, topic::groups, topic::repairs},
+    {"deletions", &Plan::deletions, 50, topic::clocks},
+    {"resizes", &Plan::resizes, 30, topic::transfers},
+    {"conversions", &Plan::conversions, 20, 0, topic::repairs},
     {"acls", &Plan::acls, 15},
     {"flattens", &Plan::flattens, 20},
-    {"member_changes", &Plan::member_changes, 25},
-    {"schedules", &Plan::schedules, 50},
-    {"backups", &Plan::backups, 25},
-    {"switch_overs", &Plan::switch_overs, 50},
-    {"forced_promotions", &Plan::forced_promotions, 35},
-    {"clones", &Plan::clones, 30},
-    {"damage", &Plan::damage, 20},
-    {"archive_damage", &Plan::archive_damage, 50},
+    {"member_changes", &Plan::member_changes, 25, topic::roles, topic::repairs},
+    {"schedules", &Plan::schedules, 50, topic::clocks},
+    {"backups", &Plan::backups, 25, topic::backups},
+    {"switch_overs", &Plan::switch_overs, 50, topic::roles, topic::repairs},
+    {"forced_promotions", &Plan::forced_promotions, 35, topic::roles, topic::repairs},
+    {"clones", &Plan::clones, 30, topic::transfers, topic::roles},
+    {"damage", &Plan::damage, 20, topic::repairs, topic::backups},
+    {"archive_damage", &Plan::archive_damage, 50, topic::backups},
 };
-
-// These would bring a damaged copy into use.
-constexpr std::string_view excluded_by_damage[] = {"forced_promotions", "rollbacks", "member_changes"};
 
 using enum FaultClass;
 constexpr FaultClass cluster_faults[] = {
     kill,      power,       power_all,  stop,        partition,    one_way,       bridge, reset, slow_net, pause,
     slow_disk, leader_pair, lone_owner, late_writes, lone_witness, dark_takeover, narrow, stall, slow_node};
 
-Config draw_cluster(Decisions& decisions) {
+// Up to two classes. A power loss of the whole cluster is the only test of durability, so it is the most likely one.
+FaultSet draw_few_faults(Decisions& decisions) {
+  FaultSet faults = decisions.chance(Site::config, 1, 8) ? bit(power_all) : 0;
+  if (decisions.chance(Site::config, 1, 4))
+    faults |= bit(cluster_faults[decisions.choose(Site::config, std::size(cluster_faults))]);
+  return faults;
+}
+
+Config draw_cluster(Decisions& decisions, const Plan& plan) {
   const auto below = [&](std::uint32_t bound) {
     return static_cast<std::uint32_t>(decisions.choose(Site::config, bound));
   };
   Config config;
   config.vdis = 0;
-  config.nodes = config.zones = 3 + below(3);
+  config.nodes = config.zones = plan.dense ? 3 : 3 + below(3);
   config.copies = below(4) == 0 ? 3 : 2;
   if (config.nodes > config.copies && below(5) == 0) config.data_strips = 2;
   config.journal_bytes = 16u << 20;
   config.lease = milliseconds(1000 + 500 * below(2));
   config.lease_margin = config.lease / 4;
   config.grace_ms = below(2) == 0 ? 600'000 : below(2000);
-  config.check_every = 16;
+  config.check_every = plan.dense ? 64 : 16;
   config.moves = below(3) == 0;
-  config.extents = below(4) == 0;
+  config.extents = below(4) == 0 && !(plan.dense && plan.damage);  // CopyDamage needs object files
+  if (plan.damage && below(4) != 0) config.apply_bytes = 4096;     // CopyDamage cannot reach data in the journal
+  config.keys = plan.acls;
   config.trims = below(2) == 0;
   config.network.late_resume = below(4) == 0;
   if (below(4) == 0) config.network.path = {microseconds(10), milliseconds(3), 1'000};
@@ -74,7 +92,15 @@ Config draw_cluster(Decisions& decisions) {
   if (config.nodes > config.strips() + 1 && below(3) == 0) config.faults |= bit(drain);
   config.fault_gap = milliseconds(500) << below(3);
   config.fault_length = milliseconds(500) << below(4);
-  if (decisions.chance(Site::shards, 1, 3))
+  if (plan.dense) {
+    config.faults = draw_few_faults(decisions);
+    config.fault_length = milliseconds(500) << below(2);
+  }
+  if (plan.disks) {
+    config.disks = 2 + below(2);
+    if (below(4) != 0) config.faults |= bit(disk_loss);
+  }
+  if (decisions.chance(Site::shards, 1, plan.dense ? 6 : 3))
     config.shards = 2 + static_cast<std::uint32_t>(decisions.choose(Site::shards, 3));
   return config;
 }
@@ -85,25 +111,30 @@ bool is_valid(const std::string& word) {
   const std::string key = word.substr(0, equals);
   if (FaultSet faults = 0; key == "faults" && parse_faults(word.substr(equals + 1), faults)) {
     for (const FaultClass fault : cluster_faults) faults &= ~bit(fault);
-    return (faults & ~bit(drain)) == 0;
+    return (faults & ~bit(drain) & ~bit(disk_loss)) == 0;
   }
   const auto number = Request({&word, 1}).number(key);
   if (key == "chaos_ms") return number && *number <= UINT32_MAX;
   return number && *number <= 1 && std::ranges::count(switches, key, &Switch::name) > 0;
 }
 
-bool excludes_damage(const Request& request) {
-  return std::ranges::any_of(excluded_by_damage, [&](std::string_view name) { return request.number(name) == 1u; });
+bool loses_drives(const Request& request) { return request.has("faults") && (request.faults() & bit(disk_loss)) != 0; }
+
+void draw_switches(Decisions& decisions, const Request& request, Plan& plan) {
+  const bool dense = request.number("dense").value_or(decisions.choose(Site::config, 3)) != 0;
+  const unsigned chosen = 1u << decisions.choose(Site::config, topic::count);
+  for (const Switch& each : switches) {
+    const std::uint64_t dense_percent = (each.mostly_in & chosen) != 0 ? 85 : (each.often_in & chosen) != 0 ? 40 : 6;
+    plan.*each.flag = decisions.choose(Site::config, 100) < (dense ? dense_percent : each.percent);
+  }
+  plan.dense = dense;
 }
 
 void force_switches(const Request& request, Plan& plan) {
-  if (request.number("damage") == 1u) plan.damage = true;
-  if (excludes_damage(request)) plan.damage = false;
+  if (loses_drives(request)) plan.disks = true;
   if (request.number("archive_damage") == 1u) plan.backups = true;
-  for (const Switch& each : switches) {
-    if (plan.damage && std::ranges::count(excluded_by_damage, each.name) > 0) plan.*each.flag = false;
+  for (const Switch& each : switches)
     if (const auto value = request.number(each.name)) plan.*each.flag = *value == 1;
-  }
   plan.archive_damage = plan.archive_damage && plan.backups;
 }
 
@@ -120,8 +151,7 @@ std::string check_words(const Names& words) {
   for (const std::string& word : words)
     if (const auto& [key, value] = *request.values.find(word.substr(0, word.find('='))); word != key + "=" + value)
       return "contradictory words: " + word + " contradicts " + key + "=" + value;
-  if (request.number("damage") == 1u && excludes_damage(request))
-    return "contradictory words: damage excludes forced_promotions, rollbacks and member_changes";
+  if (loses_drives(request) && request.number("disks") == 0u) return "contradictory words: disk_loss needs disks";
   if (request.number("archive_damage") == 1u && request.number("backups") == 0u)
     return "contradictory words: archive_damage needs backups";
   return "";
@@ -139,27 +169,27 @@ Plan draw_plan(Decisions& decisions, const Names& words) {
     return static_cast<std::uint32_t>(decisions.choose(Site::config, bound));
   };
   Plan plan;
-  for (Config& config : plan.clusters) config = draw_cluster(decisions);
-  for (const Switch& each : switches) plan.*each.flag = below(100) < each.percent;
+  draw_switches(decisions, request, plan);
   force_switches(request, plan);
   for (Config& config : plan.clusters) {
-    config.keys = plan.acls;
+    config = draw_cluster(decisions, plan);
     if (request.has("faults")) force_faults(request.faults(), config);
   }
-  plan.chaos = seconds(8 + below(10));
+  plan.chaos = seconds(plan.dense ? 3 + below(3) : 8 + below(10));
   if (const auto length_ms = request.number("chaos_ms")) plan.chaos = milliseconds(*length_ms);
   plan.mirrored = {"vm0", "vm1"};
   if (plan.member_changes) plan.mirrored.emplace_back("vm2");
   if (plan.deletions || plan.rollbacks) plan.local = {"db0", "db1"};
   // The second region crosses the boundary of a chunk or of an object. Mirrors hash whole objects, so large VDIs
-  // make a run slow.
-  const std::uint64_t stride = below(16) == 0 ? limits::object_size : limits::chunk_size;
+  // make a run slow, but only their transfers can be interrupted within a seeded VDI.
+  const std::uint64_t stride =
+      below(plan.dense && plan.clones ? 4 : 16) == 0 ? limits::object_size : limits::chunk_size;
   plan.region_offsets = {0, stride - std::uint64_t{2} * limits::block_size, stride + limits::chunk_size / 4};
-  plan.write_gap = milliseconds(100) << below(4);
-  plan.trash_keep_s = below(2) == 0 ? 0 : 2 + below(5);
-  plan.mirror_every_s = 1 + below(4);
-  plan.mirror_rate = below(3) == 0 ? 65'536u << below(3) : 0;
-  plan.verify_every_s = below(2) == 0 ? cluster::default_verify_every_s : 2 + below(10);
+  plan.write_gap = milliseconds(plan.dense ? 50 : 100) << below(4);
+  plan.trash_keep_s = below(2) == 0 ? 0 : 2 + below(plan.dense ? 2 : 5);
+  plan.mirror_every_s = plan.dense ? 1 : 1 + below(4);
+  plan.mirror_rate = below(plan.dense ? 8 : 3) == 0 ? 65'536u << below(3) : 0;
+  plan.verify_every_s = below(2) == 0 ? cluster::default_verify_every_s : 1 + below(plan.dense ? 3 : 11);
   return plan;
 }
 

@@ -19,14 +19,18 @@ using Names = std::vector<std::string>;
 struct Plan {
   std::array<Config, 2> clusters;
   Time chaos = 0;
+  bool dense = false;  // a short run of small clusters about one topic, with frequent actions: see Context::repeat
+  bool disks = false;  // nodes have several drives
 
   Names mirrored, local;  // the VDIs of the groups "vm" and "db"; the second may be empty
   std::array<std::uint64_t, regions> region_offsets{};
   Time write_gap = 0;
   bool trims = false, unaligned = false;
+  bool idle_vdis = false;  // the second VDI of each group is written only once
 
   bool lagging_logs = false, skewed_clocks = false, jumping_clocks = false;
   bool link_faults = false, corruption = false, full_target = false;
+  bool target_outages = false;  // the secondary loses power right after it has recorded progress
 
   bool rollbacks = false, deletions = false, resizes = false, conversions = false, flattens = false;
   bool member_changes = false;  // the last of `mirrored` leaves and joins the mirror

@@ -11,13 +11,20 @@ Plan plan_with(std::uint64_t seed, const Names& words) {
   return draw_plan(decisions, words);
 }
 
-TEST(ProtectionWords, SetEverySwitchAndKeepDamageApart) {
+TEST(ProtectionWords, SetEverySwitch) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed)
     for (const auto& [name, drawn] : switches_of(plan_with(seed, {}))) {
       const Plan plan = plan_with(seed, {name + (drawn ? "=0" : "=1")});
       EXPECT_EQ(std::ranges::count(switches_of(plan), std::pair(name, !drawn)), 1) << name;
-      EXPECT_FALSE(plan.damage && (plan.rollbacks || plan.forced_promotions || plan.member_changes)) << name;
     }
+}
+
+TEST(ProtectionWords, CombineDamageWithRoleChangesAndLostDrives) {
+  const Names words{"damage=1", "rollbacks=1", "forced_promotions=1", "member_changes=1", "faults=disk_loss"};
+  ASSERT_EQ(check_words(words), "");
+  const Plan plan = plan_with(1, words);
+  EXPECT_TRUE(plan.damage && plan.rollbacks && plan.forced_promotions && plan.member_changes);
+  for (const Config& config : plan.clusters) EXPECT_GT(config.disks, 1u);
 }
 
 TEST(ProtectionWords, SetTheFaultsOfBothClusters) {
@@ -31,7 +38,7 @@ TEST(ProtectionWords, SetTheFaultsOfBothClusters) {
 }
 
 TEST(ProtectionWords, AreRefusedIfNoPlanCanHaveThem) {
-  for (const Names& words : {Names{"damage=1", "rollbacks=1"}, Names{"trims=1", "trims=0"}, Names{"faults=rot"},
+  for (const Names& words : {Names{"faults=disk_loss", "disks=0"}, Names{"trims=1", "trims=0"}, Names{"faults=rot"},
                              Names{"trims=2"}, Names{"nodes=3"}, Names{"trims"}})
     EXPECT_NE(check_words(words), "") << words[0];
 }

@@ -7,6 +7,7 @@
 #include "sim/protection/auditor.hpp"
 #include "sim/protection/backup_jobs.hpp"
 #include "sim/protection/copy_damage.hpp"
+#include "sim/protection/damage_operator.hpp"
 #include "sim/protection/mirror_link.hpp"
 #include "sim/protection/mirror_operator.hpp"
 #include "sim/protection/schedule_checker.hpp"
@@ -71,7 +72,10 @@ class TwoClusters {
 
   // Until `obstacle` returns nothing.
   void await(const std::function<std::string()>& obstacle) {
-    for (const Time deadline = context_.now + seconds(120); !failed(); pass(milliseconds(200))) {
+    // A conversion that meets a lost block takes over 20 s, and each new cut may need one.
+    const Time timeout = seconds(context_.plan.dense && !context_.plan.conversions ? 60 : 120);
+    for (const Time deadline = context_.now + timeout; !failed(); pass(milliseconds(200))) {
+      if (repairing_) unrepaired_ = damage_operator_.poll();
       const std::string what = obstacle();
       if (what.empty()) return;
       context_.trace("run", "waits: " + what);
@@ -92,6 +96,9 @@ class TwoClusters {
   void set_up() {
     await_both([](Datacenter& each) { return each.site.world.admin->done() ? "" : "it does not start"; });
     await_both([&](Datacenter& each) { return each.admin.set_up(&each == &a_); });
+    for (Datacenter* each : {&a_, &b_})
+      for (Writer& writer : each->writers) writer.begin();
+    if (!context_.one_in(4)) pass(milliseconds(100));  // the first cut then has data
     await([&] { return operator_.set_up(); });
   }
 
@@ -100,7 +107,6 @@ class TwoClusters {
       each->site.begin_faults();
       each->admin.begin();
       if (context_.plan.backups) each->backups.begin();
-      for (Writer& writer : each->writers) writer.begin();
     }
     operator_.begin();
     damage_.begin();
@@ -119,16 +125,18 @@ class TwoClusters {
       if (!state.barriers.empty()) return std::string("a barrier stays");
       return std::string(std::ranges::all_of(each.writers, &Writer::idle) ? "" : "guests do not finish");
     });
+    repairing_ = true;
     await([this, since = context_.now] {
-      const std::string roles = operator_.restore_roles();
-      return roles.empty() ? checker_.waiting_for(since) : roles;
+      std::string what = operator_.restore_roles();
+      if (what.empty()) what = checker_.waiting_for(since);
+      return what.empty() ? unrepaired_ : what;
     });
-    await([this] { return damage_.waiting_for(); });
     await_both([](Datacenter& each) { return each.schedules.waiting_for(); });
     await_both([](Datacenter& each) { return each.backups.waiting_for(); });
     await_both([](Datacenter& each) { return each.trash.waiting_for(); });
     for (Datacenter* each : {&a_, &b_}) each->auditor.read_everything();
     await_both([](Datacenter& each) { return each.auditor.waiting_for(); });
+    repairing_ = false;
     if (!failed()) history_.check_all();
   }
 
@@ -179,6 +187,9 @@ class TwoClusters {
   MirrorLink from_a_{context_, sites_, 0, checker_}, from_b_{context_, sites_, 1, checker_};
   MirrorOperator operator_{context_, sites_};
   CopyDamage damage_{context_, sites_};
+  DamageOperator damage_operator_{context_, history_, sites_, {&a_.inventory, &b_.inventory}};
+  bool repairing_ = false;  // the damage operator works
+  std::string unrepaired_;
 };
 
 }  // namespace

@@ -39,10 +39,10 @@ std::string VdiOperator::set_up(bool with_vdis) {
 void VdiOperator::begin() {
   const Plan& plan = context_.plan;
   const auto repeat = [&](bool enabled, std::uint64_t gap_s, void (VdiOperator::*action)()) {
-    if (enabled) context_.during_faults(seconds(gap_s), [this, action] { (this->*action)(); });
+    if (enabled) context_.repeat(seconds(gap_s), [this, action] { (this->*action)(); });
   };
-  repeat(true, 2, &VdiOperator::snapshot);
-  repeat(true, 1, &VdiOperator::annotate);
+  repeat(true, plan.dense && !plan.lagging_logs && !plan.damage ? 6 : 2, &VdiOperator::snapshot);
+  context_.during_faults(seconds(1), [this] { annotate(); });
   repeat(plan.rollbacks, 3, &VdiOperator::roll_back);
   repeat(plan.rollbacks, 6, &VdiOperator::clone);
   repeat(plan.deletions, 1, &VdiOperator::remove);
@@ -51,8 +51,8 @@ void VdiOperator::begin() {
   repeat(plan.resizes, 2, &VdiOperator::resize);
   repeat(plan.conversions, 4, &VdiOperator::convert);
   repeat(plan.flattens, 2, &VdiOperator::flatten);
-  if (plan.schedules) context_.during_faults(seconds(1), [this] { schedule("often", ""); });
-  if (plan.backups) context_.during_faults(seconds(1), [this] { schedule("offsite", "s3://bucket/" + site_.name); });
+  if (plan.schedules) context_.repeat(seconds(1), [this] { schedule("often", ""); });
+  if (plan.backups) context_.repeat(seconds(1), [this] { schedule("offsite", "s3://bucket/" + site_.name); });
 }
 
 const Names& VdiOperator::any_group() {
@@ -65,7 +65,8 @@ std::string VdiOperator::any_tag(const std::string& vdi) {
 }
 
 std::uint32_t VdiOperator::any_keep_s() {
-  return context_.one_in(3) ? client::usual_keep_s : static_cast<std::uint32_t>(1 + context_.below(6));
+  return context_.one_in(3) ? client::usual_keep_s
+                            : static_cast<std::uint32_t>(1 + context_.below(context_.plan.dense ? 3 : 6));
 }
 
 // Some tags are those that a schedule is about to use.
@@ -134,6 +135,11 @@ void VdiOperator::resize() {
   const auto kept = static_cast<std::uint32_t>(region_cells + context_.below(cells - region_cells));
   site_.order("shrink " + vdi->name + " to cell " + std::to_string(kept),
               client::VdiShrink{vdi->name, plan.offset_of(kept)});
+  // Then no snapshot shows the smaller size.
+  if (context_.one_in(2))
+    context_.after(context_.below(milliseconds(100)), [this, name = vdi->name] {
+      site_.order("grow " + name, client::VdiResize{name, context_.plan.vdi_size()});
+    });
 }
 
 // The new redundancy survives as many losses as the faults assume.
@@ -160,7 +166,7 @@ void VdiOperator::schedule(const std::string& name, const std::string& destinati
     if (!set.paused || context_.one_in(16)) site_.order((set.paused ? "pause " : "resume ") + name, set);
     return;
   }
-  client::ScheduleSet set{.name = name, .every_s = 1 + below(3), .destination = destination};
+  client::ScheduleSet set{.name = name, .every_s = 1 + below(context_.plan.dense ? 2 : 3), .destination = destination};
   set.offset_s = below(set.every_s);
   if (!destination.empty() && context_.one_in(2)) set.verify_every_s = 2 + below(20);
   set.keep = {1 + below(2), below(4) == 0 ? 2u : 0u};

@@ -35,6 +35,7 @@ void Writer::next() {
   if (active_ || wanted_ == 0) return;
   --wanted_;
   Link& link = links_[++number_ % links_.size()];
+  if (context_.plan.idle_vdis && &link == &links_[1] && link.filled_regions == regions) return end_request();
   const cluster::Vdi* vdi = site_.state().find(link.vdi);
   if (link.client && context_.one_in(24)) drop(link);
   if (!link.client && (!vdi || (vdi->read_only && !context_.one_in(8)))) return end_request();

@@ -1,0 +1,118 @@
+#include "sim/protection/damage_operator.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/api/bound_name.hpp"
+#include "core/cluster/mirror_cuts.hpp"
+
+namespace sd::sim::protection {
+
+std::string DamageOperator::poll() {
+  std::string what;
+  for (std::size_t side = 0; side < sites_.size(); ++side) {
+    Cluster& site = *sites_[side];
+    if (!context_.plan.damage || !site.mirror()) continue;
+    if (site.has_finding("MIRROR_DAMAGED")) what = "cluster " + site.name + " still reports damage";
+    restart_transfer(side);
+    for (const auto& [name, vid] : site.state().live_disks()) {
+      if (name.starts_with('.')) continue;
+      for (const std::uint32_t block : site.losses.blocks_of(vid)) {
+        read(side, *site.state().find(vid), block);
+        if (!probe_of(side, name, block).readable)
+          what = "block " + std::to_string(block) + " of " + site.name + "/" + name + " stays damaged";
+      }
+    }
+  }
+  return what;
+}
+
+void DamageOperator::read(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block) {
+  Probe& probe = probe_of(side, vdi.name, block);
+  if (std::exchange(probe.in_flight, true)) return;
+  const client::VdiRead request{client::bound_name(vdi.name, vdi.known_as), std::uint64_t{block} * limits::block_size,
+                                limits::block_size};
+  sites_[side]->call(request, [=, this, &probe, identity = vdi.known_as, began = context_.now](const Reply& reply) {
+    Cluster& site = *sites_[side];
+    probe.in_flight = false;
+    probe.readable = data_of(reply) != nullptr;
+    probe.lost = is_io_error(reply);
+    const cluster::Vdi* now = identities_of(site.state())[identity];
+    if (!now || !site.mirror()) return;
+    Image image{.name = site.name + "/" + now->name,
+                .timeline = &inventories_[side]->timeline(identity),
+                .taken = began,
+                .sealed = context_.now};
+    if (probe.readable && block < region_blocks)
+      history_.on_read(image.name, image, block * block_cells, data_of(reply)->bytes);
+    if (!probe.lost || now->read_only || !site.losses.excuses(now->vid, image, block)) return;
+    if (!has_member(*site.mirror(), now->name) ||
+        (is_beyond_repair(side, *now, block) && site.has_finding("MIRROR_DAMAGED")))
+      give_up(side, *now, block);
+  });
+}
+
+// A node's cache may still serve the VDI's block, while the transfer reads the drives.
+bool DamageOperator::has_lost(std::size_t side, const std::string& vdi, std::uint32_t block) {
+  const Cluster& site = *sites_[side];
+  const cluster::Vdi* copy = site.state().find(vdi);
+  if (!copy || !site.mirror()) return false;
+  const Image image{.name = vdi, .timeline = &inventories_[side]->timeline(copy->known_as), .taken = context_.now};
+  return site.losses.excuses(copy->vid, image, block) &&
+         (probe_of(side, vdi, block).lost || std::ranges::count(damaged_members(*site.mirror()), vdi) > 0);
+}
+
+// The secondary supplies only blocks that the VDI or cut inherits from the base. A rollback past the base, a
+// conversion and a flattening end that relation.
+bool DamageOperator::is_beyond_repair(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block) {
+  const Cluster& site = *sites_[side];
+  const cluster::Vdi* base = snapshot_in_cut(site.state(), vdi.name, site.mirror()->current);
+  const cluster::Vdi* ancestor = &vdi;
+  while (ancestor && ancestor != base) ancestor = site.state().find(ancestor->parent);
+  return !ancestor || site.losses.is_newer_than(vdi.vid, base->vid, block) || has_lost(1 - side, vdi.name, block);
+}
+
+// An erasure code takes no change beside a lost block, so the second attempt covers the whole piece.
+void DamageOperator::give_up(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block) {
+  const bool whole = std::exchange(probe_of(side, vdi.name, block).trimmed, true);
+  const std::uint64_t offset = whole ? 0 : std::uint64_t{block} * limits::block_size;
+  const std::uint64_t length = whole ? std::min<std::uint64_t>(vdi.size, limits::piece_size) : limits::block_size;
+  const std::uint32_t first = context_.plan.cells_within(offset);
+  Write& zeros = history_.begin_write(inventories_[side]->timeline(vdi.known_as), first,
+                                      context_.plan.cells_within(offset + length) - first, true);
+  sites_[side]->world.trace("operator",
+                            "trim " + vdi.name + " at " + std::to_string(offset) + "+" + std::to_string(length));
+  Probe& probe = probe_of(side, vdi.name, block);
+  probe.in_flight = true;
+  sites_[side]->call(client::VdiDiscard{client::bound_name(vdi.name, vdi.known_as), offset, length},
+                     [this, &zeros, &probe](const Reply& reply) {
+                       probe.in_flight = false;
+                       if (error_of(reply).empty()) zeros.acknowledged = context_.now;
+                     });
+  context_.count(Count::lost_blocks_trimmed);
+}
+
+// A side that is being demoted takes no trim, so its operator undoes the demotion first.
+void DamageOperator::restart_transfer(std::size_t side) {
+  Cluster& site = *sites_[side];
+  const cluster::Mirror& mirror = *site.mirror();
+  const cluster::MirrorCut* cut = next_to_send(mirror);
+  const bool is_primary = mirror.role == cluster::MirrorRole::primary;
+  const bool advised = mirror.error.contains(is_primary ? "sync --restart" : "promote --force");
+  if (!cut || !advised || context_.now < next_restart_) return;
+  const bool is_stuck = std::ranges::any_of(mirror.vdis.members, [&](const cluster::VdiName& member) {
+    const cluster::Vdi* snapshot = snapshot_in_cut(site.state(), member.text, cut->serial);
+    return snapshot && std::ranges::any_of(site.losses.blocks_of(snapshot->vid), [&](std::uint32_t block) {
+             return is_beyond_repair(side, *snapshot, block);
+           });
+  });
+  if (!is_stuck) return;
+  next_restart_ = context_.now + seconds(2);
+  context_.count(Count::stopped_transfers_restarted);
+  if (is_primary)
+    site.order("mirror sync --restart", client::MirrorSync{mirror_name, true});
+  else
+    site.order("mirror promote --force", client::MirrorPromote{mirror_name, true});
+}
+
+}  // namespace sd::sim::protection
