@@ -81,6 +81,8 @@ enum class FaultClass : std::uint8_t {
   label_rot,      // a block of an identity, a drive label or a cluster log is damaged
   lost_files,     // a journal or some objects are deleted
   drive_image,    // one drive is put back to an image that was taken while its node ran
+  safe_stop,      // see faults_safe_stop.cpp
+  renumber,       // all nodes lose power, and return at other addresses
   count
 };
 inline constexpr std::string_view fault_names[] = {
@@ -91,7 +93,8 @@ inline constexpr std::string_view fault_names[] = {
     "slow_reader",   "old_image",    "narrow",      "hang",        "leader_pair", "dark_takeover", "disk_loss",
     "evil",          "lone_witness", "lone_owner",  "late_writes", "lone_rot",    "relay",         "slow_node",
     "tight",         "plug",         "rack_loss",   "relabel",     "journal_rot", "block_rot",     "power_storage",
-    "crash",         "clog",         "shard_stall", "label_rot",   "lost_files",  "drive_image"};
+    "crash",         "clog",         "shard_stall", "label_rot",   "lost_files",  "drive_image",   "safe_stop",
+    "renumber"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }
@@ -203,7 +206,7 @@ struct Config {
   bool vhost = false;            // guests use vhost-user instead of NBD
   bool resumes = false;          // NBD guests tell a new connection of their earlier writes, as mapped devices do
   bool patient = false;          // NBD guests never time out
-  bool guests_wait_for_space = false;  // as mapped devices do; scenarios set it
+  bool guests_wait_for_space = false;  // as mapped devices do
   bool trims = false;                  // guests often empty whole objects, and owners remove those almost at once
   bool zeros = false;                  // some blocks of guests' writes are zeros
   bool default_timeouts = false;       // those that no field here names are the product's

@@ -5,6 +5,7 @@
 
 #include "sim/feature_setup.hpp"
 #include "sim/forcing.hpp"
+#include "sim/topics.hpp"
 
 namespace sd::sim {
 
@@ -13,55 +14,14 @@ namespace profiles {
 using Words = std::vector<std::string>;
 constexpr std::uint32_t object_sectors = limits::object_size / limits::sector_size;
 
-struct Weighted {
-  std::uint32_t weight;
-  std::string_view text;
-};
-
-// Other faults have a weight of 2.
-constexpr Weighted fault_weights[] = {
-    {20, "crash"},      {12, "power_all"},  {8, "power_storage"}, {8, "kill"},      {8, "power"},
-    {4, "stop"},        {14, "clog"},       {8, "partition"},     {4, "one_way"},   {4, "pause"},
-    {6, "reset"},       {6, "reconnect"},   {6, "tight"},         {5, "full"},      {6, "disk_loss"},
-    {6, "sync_error"},  {6, "shard_stall"}, {4, "block_rot"},     {4, "rot"},       {4, "dark_takeover"},
-    {3, "slow_node"},   {1, "guest_cut"},   {1, "flip"},          {1, "drift"},     {1, "clock_jump"},
-    {1, "slow_reader"}, {1, "hang"},        {1, "label_rot"},     {1, "rack_loss"}, {1, "relabel"}};
-
-// In percent of the runs. Of two that conflict, the first stays.
-constexpr Weighted themes[] = {{1, "persists=1"},
-                               {2, "upgrade=1 upgrade_from=4"},
-                               {2, "upgrade=1 upgrade_from=5"},
-                               {3, "upgrade=1"},
-                               {2, "upgrade=2"},
-                               {3, "data_strips=4 copies=3"},
-                               {5, "data_strips=2 copies=3"},
-                               {20, "data_strips=2 copies=2"},
-                               {30, "snapshots=1 chains=1"},
-                               {18, "operates=1"},
-                               {30, "trims=1"},
-                               {25, "moves=1"},
-                               {6, "holders=1 registers=1 guests=2 readers=0"},
-                               {8, "holders=1 guests=2 readers=0"},
-                               {10, "vhost=1"},
-                               {10, "shards=3 disks=2"},
-                               {10, "shards=2"},
-                               {4, "loops=3 disks=2"},
-                               {10, "disks=2"},
-                               {35, "extents=1"},
-                               {5, "pools=1 pool_nodes=2"},
-                               {4, "io_limits=1"},
-                               {8, "datagrams=1"},
-                               {8, "min_copies=2"},
-                               {8, "checks=1"},
-                               {40, "baselines=1"},
-                               {10, "cache_file=1"},
-                               {50, "resumes=1"},
-                               {25, "patient=1"},
-                               {35, "zeros=1"},
-                               {3, "keys=1"}};
-
 constexpr std::string_view recommended_cluster =
     "copies=3 data_strips=1 min_copies=2 extents=1 extent_percent=100 disks=2 keys=1 gateways=0 default_timeouts=1";
+
+Words words_in(std::string_view text) {
+  Words words;
+  for (const auto word : std::views::split(text, ' ')) words.emplace_back(word.begin(), word.end());
+  return words;
+}
 
 class Drawing {
  public:
@@ -75,11 +35,13 @@ class Drawing {
     draw_regions();
     if (profile_ == Profile::recommended) add_words(recommended_cluster);
     if (profile_ == Profile::bulk) add_words("vhost=0 io_limits=0 persists=0 narrow=0");
-    for (std::uint32_t faults = below(Site::dense_faults, 3) == 0 ? 1 : 2; faults > 0; --faults) add_fault();
-    for (const auto& [percent, words] : themes)
+    add_topic();
+    for (const auto& [percent, words] : side_features)
       if (below(Site::dense_features, 100) < percent) add_words(words);
     config_ = force(config_, Request(words_), decisions_.bits(Site::dense_faults));
     config_.forced_faults = 0;
+    if (config_.upgrade == Config::Upgrade::back && config_.upgrade_from == 0 && !config_.pools)
+      config_.upgrade_from = static_cast<Level>(below(Site::upgrade, newest_level));
     if (profile_ == Profile::recommended) use_defaults();
     if (profile_ == Profile::bulk) write_in_bulk();
     Workload& load = config_.workload;
@@ -167,19 +129,24 @@ class Drawing {
     }
   }
 
-  void add_fault() {
-    std::vector<std::string_view> lots;
-    for (const std::string_view name : fault_names) {
-      const auto row = std::ranges::find(fault_weights, name, &Weighted::text);
-      lots.insert(lots.end(), row == std::end(fault_weights) ? 2 : row->weight, name);
-    }
-    add_words(std::string(lots[below(Site::dense_faults, lots.size())]) + "=1");
+  // A second fault may be any other.
+  void add_topic() {
+    std::vector<const Topic*> lots;
+    for (const Topic& topic : topics) lots.insert(lots.end(), topic.weight, &topic);
+    const Topic& topic = *lots[below(Site::profile, lots.size())];
+    const Words faults = words_in(topic.faults);
+    add_words(faults[below(Site::dense_faults, faults.size())] + "=1");
+    for (const std::string& word : words_in(topic.words)) add_words(word);
+    if (const std::uint32_t second = below(Site::dense_faults, 4); second == 0)
+      add_words(std::string(fault_names[below(Site::dense_faults, std::size(fault_names))]) + "=1");
+    else if (second < 3)
+      add_words(faults[below(Site::dense_faults, faults.size())] + "=1");
   }
 
   // Unless they conflict with earlier words.
   void add_words(std::string_view text) {
-    Words words = words_;
-    for (const auto word : std::views::split(text, ' ')) words.emplace_back(word.begin(), word.end());
+    Words words = words_in(text);
+    words.insert(words.end(), words_.begin(), words_.end());
     const Request request(words);
     if (request.values.size() != words.size()) return;
     for (const Feature* row : request.on) {
@@ -239,7 +206,7 @@ Profile draw_profile(Decisions& decisions) {
   const std::uint64_t percent = decisions.choose(Site::profile, 100);
   return percent < 10   ? Profile::recommended
          : percent < 14 ? Profile::bulk
-         : percent < 24 ? Profile::broad
+         : percent < 20 ? Profile::broad
                         : Profile::dense;
 }
 

@@ -7,6 +7,7 @@
 #include "core/node/node_invariants.hpp"
 #include "core/raft/raft.hpp"
 #include "sim/checkers/clean_marks.hpp"
+#include "sim/checkers/control_rules.hpp"
 #include "sim/checkers/pool_checker.hpp"
 #include "sim/faults/evil.hpp"
 #include "sim/faults/faults.hpp"
@@ -65,6 +66,9 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
 void Checkers::on_newest_state(const NodeMachine& machine) {
   const cluster::State& after = machine.node()->state();
   const cluster::State before = std::exchange(newest_, after);
+  expect(Violation::Class::safety, check_members(before, after));
+  for (const auto& other : world_.nodes)
+    if (other->running()) expect(Violation::Class::safety, check_lease(*other, after));
   Faults& faults = *world_.faults;
   if (after.epoch() != before.epoch()) faults.on_moment(Moment::epoch, machine.id());
   for (const auto& [vid, vdi] : after.vdis)
@@ -73,8 +77,23 @@ void Checkers::on_newest_state(const NodeMachine& machine) {
   if (!has_clean_mark(before, after)) return;
   faults.on_moment(Moment::clean, machine.id());
   if (world_.config.break_plan || world_.guests.empty()) return;
-  if (const std::string broken = check_clean_marks(world_, before, after); !broken.empty())
-    world_.fail(Violation::Class::durability, broken);
+  expect(Violation::Class::durability, check_clean_marks(world_, before, after));
+}
+
+void Checkers::follow_leader(const NodeMachine& machine, Seen& seen) {
+  const raft::Raft* log = NodeInvariants::log_of(*machine.node());
+  if (!log || !log->is_leader()) return;
+  if (std::exchange(seen.led_term, log->term()) == log->term())
+    expect(Violation::Class::safety, check_leader(machine, seen.led_commit));
+  seen.led_commit = log->commit_index();
+  if (log->last_index() <= appended_) return;
+  appended_ = log->last_index();
+  world_.faults->on_moment(Moment::proposal, machine.id());
+  world_.stir_guests();
+}
+
+void Checkers::expect(Violation::Class kind, const std::string& broken) {
+  if (!broken.empty()) world_.fail(kind, broken);
 }
 
 void Checkers::check_write_path(const cluster::State& state) {
@@ -161,11 +180,7 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
     seen = {};
     seen.incarnation = machine.incarnations();
   }
-  if (const raft::Raft* log = NodeInvariants::log_of(*machine.node()); log && log->last_index() > appended_) {
-    appended_ = log->last_index();
-    world_.faults->on_moment(Moment::proposal, machine.id());
-    world_.stir_guests();
-  }
+  follow_leader(machine, seen);
   const std::uint64_t applied = seen.applied;
   check_state(machine, seen);
   if (step % status_every != 0 && seen.applied == applied) return;
@@ -185,6 +200,7 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
   seen.term = status.term;
   seen.commit = status.commit_index;
   check_one_server(machine, status);
+  if (seen.applied < newest_.applied) expect(Violation::Class::safety, check_lease(machine, newest_));
   if (!status.leader) return;
   const auto [at, first] = leaders_.try_emplace(status.term, machine.id());
   if (!first && at->second != machine.id())

@@ -6,6 +6,7 @@
 // - At any instant of true time at most one running node both owns a disk, as far as it knows, and would serve it.
 // - A node's terms, commits and applied entries never go back within an incarnation.
 // - While a member is sidelined, every VDI has a copy or strip to spare on the others.
+// - The rules of control_rules.hpp, and each clean mark (clean_marks.hpp).
 // - At the end: no buffer, stream or disk operation is left over, and every acting member of every object holds an
 //   equal, complete copy, as a store finds it that is opened on what the disk holds.
 // - At the end: the reported space is what those stores hold (usage_checker.hpp).
@@ -20,6 +21,7 @@
 
 #include "core/cluster/state.hpp"
 #include "core/node/node.hpp"
+#include "sim/checkers/device_model.hpp"
 #include "sim/checkers/floor_checker.hpp"
 
 namespace sd::sim {
@@ -52,6 +54,7 @@ class Checkers {
  private:
   struct Seen {
     std::uint64_t applied = 0, term = 0, commit = 0;
+    std::uint64_t led_term = 0, led_commit = 0;  // when it was last seen as the leader
     std::uint32_t incarnation = 0;
   };
   struct AtIndex {
@@ -60,6 +63,8 @@ class Checkers {
   };
   void check_state(const NodeMachine& machine, Seen& seen);
   void on_newest_state(const NodeMachine& machine);
+  void follow_leader(const NodeMachine& machine, Seen& seen);
+  void expect(Violation::Class kind, const std::string& broken);  // empty: all is well
   void check_sidelined(const cluster::State& state);
   void check_one_server(const NodeMachine& machine, const Node::Standing& status);
 

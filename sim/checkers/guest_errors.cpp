@@ -92,6 +92,7 @@ static std::optional<Excuse> excuse_of_request(const GuestError& error, const Co
                                                const Circumstances& seen) {
   if (error.status == Status::not_supported && error.kind == OpClass::fast_zeroes) return Excuse::not_fast;
   if (config.break_plan) return Excuse::beyond_plan;
+  if (error.status == Status::no_space && config.guests_wait_for_space) return std::nullopt;
   if (error.status == Status::no_space && seen.short_of_space_until > error.began) {
     if ((seen.struck & bit(FaultClass::full)) != 0) return Excuse::full;
     // Any change of shared data may need a copy.

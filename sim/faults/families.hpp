@@ -29,6 +29,7 @@ void lose_nodes(Injector& in, FaultClass kind);  // kill, power or stop, of up t
 void all_lose_power(Injector& in, Time longest_outage);
 bool storage_loses_power(Injector& in, FaultClass kind);
 bool rot_blocks(Injector& in, FaultClass kind);
+bool stop_safely(Injector& in, FaultClass kind);
 bool lose_majority(Injector& in, FaultClass kind);
 // The founder of a forced recovery may have restarted. It then cannot know that the lost nodes served no more, and
 // records that. The operator acknowledges it.

@@ -34,15 +34,15 @@ bool Faults::was_active_since(Time time) const {
 }
 
 bool Faults::on_timer(MachineId machine) {
-  Admin* const admin = injector_->drive_admin.get();
-  if (!admin || machine != admin->id()) return false;
-  admin->on_timer();
+  const auto admin = std::ranges::find(injector_->admins, machine, &Admin::id);
+  if (admin == injector_->admins.end()) return false;
+  (*admin)->on_timer();
   return true;
 }
 
 void Faults::begin(Time until) {
   random_until_ = injector_->until = until;
-  if (injector_->drive_admin) injector_->drive_admin->join();
+  for (const auto& admin : injector_->admins) admin->join();
   if (!recipes_.empty()) schedule_next();
   if (world_.config.forced_faults != 0)
     world_.events.push({world_.now + (until - world_.now) / 3, next_retry, 0, 0, EventKind::fault, 0});

@@ -18,6 +18,14 @@ bool misbehave(Injector& in, FaultClass kind, MachineId node, T DiskConfig::* se
   return true;
 }
 
+// All files, or one kind. Otherwise the journal, which is the busiest, would take nearly every fault.
+std::optional<FileKind> any_files(Injector& in) {
+  constexpr FileKind kinds[] = {FileKind::identity, FileKind::raft, FileKind::journal, FileKind::object,
+                                FileKind::object_meta};
+  const std::uint64_t choice = in.choose(std::size(kinds) + 2);
+  return choice < std::size(kinds) ? std::optional(kinds[choice]) : std::nullopt;
+}
+
 bool slow_drive(Injector& in, FaultClass kind) {
   const MachineId node = in.any_node();
   return misbehave(in, kind, node, &DiskConfig::slow_factor, in.choose(2) == 0 ? 10 : 500);
@@ -25,16 +33,25 @@ bool slow_drive(Injector& in, FaultClass kind) {
 
 bool stall_syncs(Injector& in, FaultClass kind) {
   const MachineId node = in.any_node();
-  in.node(node).disk.config.stall = milliseconds(100) + in.choose(seconds(3));
-  return misbehave(in, kind, node, &DiskConfig::stall_per_thousand, 10 + in.choose(500));
+  in.node(node).disk.config.stall = milliseconds(20) + in.choose(seconds(3) >> in.choose(5));
+  in.node(node).disk.config.bad_syncs_of = any_files(in);
+  return misbehave(in, kind, node, &DiskConfig::stall_per_thousand, 10 + in.choose(990));
 }
 
 bool fail_reads(Injector& in, FaultClass kind) {
   return misbehave(in, kind, in.bad_node, &DiskConfig::read_error_per_million, 1000 + in.choose(100'000));
 }
 
+// Some syncs happen only when a node starts, or at the checkpoint when it stops.
 bool fail_syncs(Injector& in, FaultClass kind) {
-  return in.may_lose() && misbehave(in, kind, in.bad_node, &DiskConfig::sync_error_per_thousand, 50 + in.choose(900));
+  if (!in.may_lose()) return false;
+  NodeMachine& machine = in.node(in.bad_node);
+  machine.disk.config.bad_syncs_of = any_files(in);
+  misbehave(in, kind, in.bad_node, &DiskConfig::sync_error_per_thousand, 50 + in.choose(900));
+  if (in.choose(2) == 0) return true;
+  machine.stop();
+  in.restart_after(FaultClass::stop, 1u << in.bad_node, in.choose(milliseconds(200)));
+  return true;
 }
 
 bool lie_about_syncs(Injector& in, FaultClass kind) {
@@ -145,14 +162,14 @@ bool lose_drive(Injector& in, FaultClass kind) {
 bool plug_drive(Injector& in, FaultClass kind) {
   const MachineId node = in.any_node();
   const std::uint8_t drives = in.node(node).drives();
-  if (drives < 2 || drives > 4 || !in.drive_admin->done()) return false;
+  if (drives < 2 || drives > 4 || in.admins_await_replies || !in.admins[0]->done()) return false;
   in.trace("a drive is plugged into node " + std::to_string(node));
-  in.drive_admin->order(client::NodeDiskChange{NodeMachine::drive_path(drives), client::DiskChange::plug}, node);
+  in.admins[0]->order(client::NodeDiskChange{NodeMachine::drive_path(drives), client::DiskChange::plug}, node);
   in.keep(kind, 0, in.any_length(), [&in, node] {
-    if (!in.drive_admin->done()) return;
+    if (in.admins_await_replies || !in.admins[0]->done()) return;
     const auto old = static_cast<std::uint32_t>(in.choose(in.node(node).drives() - 1u));
     in.trace("drive " + std::to_string(old) + " of node " + std::to_string(node) + " is to be drained");
-    in.drive_admin->order(client::NodeDiskChange{NodeMachine::drive_path(old), client::DiskChange::drain}, node);
+    in.admins[0]->order(client::NodeDiskChange{NodeMachine::drive_path(old), client::DiskChange::drain}, node);
   });
   return true;
 }

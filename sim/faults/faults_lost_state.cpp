@@ -5,6 +5,7 @@
 #include "core/replication/context.hpp"
 #include "sim/faults/families.hpp"
 #include "sim/faults/stored_journal.hpp"
+#include "sim/guests/guest.hpp"
 
 namespace sd::sim::faults {
 
@@ -46,6 +47,7 @@ void cut_power(Injector& in, NodeMachine& victim) {
   in.world.all_lost_power();
   in.restart_after(FaultClass::power_all, in.all_but(late), milliseconds(60));
   in.restart_after(FaultClass::power_all, late, replication::absence_patience + in.choose(seconds(20)));
+  for (const auto& guest : in.world.guests) guest->begin_read_back();  // before writes hide a loss
 }
 
 // Whether the node was up in an epoch of the history, in an earlier incarnation, while another one was not.

@@ -98,6 +98,17 @@ bool relabel(Injector& in, FaultClass) {
   return true;
 }
 
+// After a power loss, nodes return at other addresses. Each is told only where the first node is.
+bool renumber(Injector& in, FaultClass) {
+  if (!in.may_lose() || !lose_power_widely(in, FaultClass::power_all)) return false;
+  for (const auto& machine : in.world.nodes) {
+    const Endpoint address = NodeMachine::address_of(machine->id() + max_nodes * static_cast<MachineId>(in.choose(3)));
+    machine->renumber(address,
+                      machine->id() == 0 ? std::vector<Endpoint>{} : std::vector{in.node(0).options().address});
+  }
+  return true;
+}
+
 bool pause_process(Injector& in, FaultClass kind) {
   NodeMachine& machine = in.node(in.any_node());
   if (!machine.running()) return false;
@@ -140,6 +151,8 @@ Family of_processes() {
                                        {FaultClass::power, lose_within_redundancy},
                                        {FaultClass::stop, lose_within_redundancy},
                                        {FaultClass::crash, crash},
+                                       {FaultClass::safe_stop, stop_safely, Recipe::may_fizzle},
+                                       {FaultClass::renumber, renumber},
                                        {FaultClass::power_all, lose_power_widely},
                                        {FaultClass::power_storage, lose_power_widely},
                                        {FaultClass::zone_loss, lose_domain},

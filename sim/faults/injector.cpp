@@ -18,8 +18,8 @@ NodeStatus status_of(const NodeMachine& running) { return running.node()->status
 
 Injector::Injector(World& of_world)
     : world(of_world), config(world.config), bad_node(static_cast<MachineId>(choose(config.nodes))) {
-  if ((config.faults & bit(FaultClass::plug)) != 0)
-    drive_admin = std::make_unique<Admin>(world, world.network.add_machine());
+  while ((config.faults & bits(FaultClass::plug, FaultClass::safe_stop)) != 0 && admins.size() < 2)
+    admins.push_back(std::make_unique<Admin>(world, world.network.add_machine()));
 }
 
 Injector::~Injector() = default;

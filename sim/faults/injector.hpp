@@ -73,11 +73,12 @@ class Injector {
 
   World& world;
   const Config& config;
-  const MachineId bad_node;            // the one with the bad drive
-  std::unique_ptr<Admin> drive_admin;  // plugs and drains drives
-  std::optional<MachineId> aimed_at;   // while an aimed fault strikes: the node of the event
-  Time until = 0;                      // the end of the faults
-  Time active_at = 0;                  // when a fault last struck or ended
+  const MachineId bad_node;                    // the one with the bad drive
+  std::vector<std::unique_ptr<Admin>> admins;  // two operators, if a fault needs one
+  bool admins_await_replies = false;           // so they take no other order
+  std::optional<MachineId> aimed_at;           // while an aimed fault strikes: the node of the event
+  Time until = 0;                              // the end of the faults
+  Time active_at = 0;                          // when a fault last struck or ended
   FaultSet begun = 0;
   FaultSet struck = 0;           // those that have had their effect
   std::uint64_t lost_group = 0;  // the Raft group whose majority was lost last

@@ -35,7 +35,7 @@ void Datagrams::send(Time now, MachineId from, MachineId to, const std::string& 
     }
     Time at = now + decisions_.between(Site::net_latency, path_.latency_min, path_.latency_max) +
               bytes.size() * path_.ns_per_kilobyte / 1024;
-    if (happens(late_)) at += decisions_.choose(Site::net_fault, milliseconds(300));
+    if (happens(late_)) at += decisions_.choose(Site::net_fault, seconds(4) >> decisions_.choose(Site::net_fault, 6));
     events_.push({at, to, slot, 0, EventKind::datagram, 0});
   }
 }

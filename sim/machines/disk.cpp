@@ -51,7 +51,13 @@ std::uint64_t end_of(const DiskOp& op) {
 
 constinit SimDisk::Bytes SimDisk::shared_zeros{};
 
-Time SimDisk::latency(DiskOp::Kind kind) {
+bool SimDisk::is_bad_sync(FileId file, std::uint32_t per_thousand) {
+  const FileKind kind = file.kind == FileKind::extents ? FileKind::object : file.kind;
+  return config.bad_syncs_of.value_or(kind) == kind && decisions_.chance(Site::disk_fault, per_thousand, 1000);
+}
+
+Time SimDisk::latency(const DiskOp& op) {
+  const DiskOp::Kind kind = op.kind;
   if (config.hangs) return hang;
   Time low = config.write_min;
   Time high = config.write_max;
@@ -61,7 +67,7 @@ Time SimDisk::latency(DiskOp::Kind kind) {
   } else if (kind == DiskOp::Kind::sync || kind == DiskOp::Kind::sync_directory) {
     low = config.sync_min;
     high = config.sync_max;
-    if (decisions_.chance(Site::disk_fault, config.stall_per_thousand, 1000)) return config.stall;
+    if (is_bad_sync(op.file, config.stall_per_thousand)) return config.stall;
   }
   return decisions_.between(Site::disk_latency, low, high) * config.slow_factor;
 }
@@ -468,7 +474,7 @@ SimDisk::Started SimDisk::start(Time now, DiskOp&& op) {
   }
   ++in_flight_;
   ++stats_.operations;
-  Time done_at = queue.done_at(now, op, latency(op.kind));
+  Time done_at = queue.done_at(now, op, latency(op));
   Slot& slot = slots_[number];
   slot.busy = true;
   slot.began = now;
@@ -570,7 +576,7 @@ DiskDone SimDisk::perform(std::uint32_t number) {
           if (op.uncached) evict(op.file, at->second);
           break;
         }
-        const bool fails = decisions_.chance(Site::disk_fault, config.sync_error_per_thousand, 1000);
+        const bool fails = is_bad_sync(op.file, config.sync_error_per_thousand);
         end_sync(op.file, !fails);
         if (op.uncached && !fails) evict(op.file, at->second);
         if (fails) {

@@ -27,6 +27,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -52,9 +53,10 @@ struct DiskConfig {
   bool lying_sync = false;                   // of the object store
   std::uint32_t stall_per_thousand = 0;      // of syncs that take `stall`
   Time stall = seconds(1);
-  bool takes_time = false;              // reads and writes begin to take effect when they begin
-  bool hangs = false;                   // nothing that is begun ends
-  std::uint64_t capacity = 1ull << 40;  // bytes of pages that may be in use
+  std::optional<FileKind> bad_syncs_of{};  // only these stall or fail; extents count as objects
+  bool takes_time = false;                 // reads and writes begin to take effect when they begin
+  bool hangs = false;                      // nothing that is begun ends
+  std::uint64_t capacity = 1ull << 40;     // bytes of pages that may be in use
 };
 
 struct DiskStats {
@@ -233,7 +235,8 @@ class SimDisk {
   static FileKind content_kind(FileId file, const Page& page);
   std::vector<PageId> twins_in_extents(const SimDisk& other) const;
 
-  Time latency(DiskOp::Kind kind);
+  Time latency(const DiskOp& op);
+  bool is_bad_sync(FileId file, std::uint32_t per_thousand);
   void before_change(FileId id, Range range);
   void begin_write(const DiskOp& op);
   Slice mixed_read(const Slot& slot, const File& file, std::uint64_t offset, std::size_t length);

@@ -106,7 +106,7 @@ void NodeMachine::tell_space() {
                          roomy > 1;  // if all were, the node would go without copies
     roomy -= crowded;
     if (world_.config.drives_grow && now() < seconds(60) && !world_.healed() && number < drives() &&
-        world_.decisions.chance(Site::extents, 1, 32))
+        world_.decisions.chance(Site::extents, now() < seconds(6) ? 8 : 1, 32))
       enlarge_drive(static_cast<std::uint8_t>(number), world_.decisions.chance(Site::extents, 1, 2) ? 10 : 60);
     report_space(static_cast<std::uint8_t>(number), crowded);
   }

@@ -1,0 +1,60 @@
+#include "sim/checkers/control_rules.hpp"
+
+#include <algorithm>
+
+#include "core/raft/raft.hpp"
+#include "sim/machines/node_machine.hpp"
+
+namespace sd::sim {
+
+namespace {
+
+bool may_hold_unrecovered_writes(const cluster::State& state, NodeId node) {
+  for (const auto& [pool, settings] : state.pools)
+    for (const cluster::EpochRecord& period : cluster::history_of(state, pool))
+      for (const cluster::RingMember& member : period.members)
+        if (member.id == node && member.up && !member.given_up) return true;
+  return false;
+}
+
+}  // namespace
+
+std::string check_leader(const NodeMachine& leader, std::uint64_t committed) {
+  const raft::Raft& log = *NodeInvariants::log_of(*leader.node());
+  const bool has_committed = log.term_at(log.commit_index()) == log.term();
+  if (log.commit_index() > committed && !has_committed) return leader.name() + " commits an entry of an earlier term";
+  if (log.config_index() <= log.commit_index() || log.term_at(log.config_index()) != log.term()) return "";
+  bool is_early = !has_committed;
+  for (std::uint64_t index = log.commit_index() + 1; index < log.config_index(); ++index)
+    is_early = is_early || log.entry(index).kind == raft::Entry::Kind::config;
+  return is_early ? leader.name() + " changes the voters while an earlier change may be in flight" : "";
+}
+
+std::string check_lease(const NodeMachine& machine, const cluster::State& newest) {
+  const NodeId id = machine.standing().id;
+  const cluster::Member* member = newest.member(id);
+  if (!member || member->up) return "";
+  for (const auto& [shard, state] : machine.serving_shards())
+    if (state.applied < newest.applied && state.replaced_log.index == newest.replaced_log.index)
+      return machine.name() + " still serves after its removal at log index " + std::to_string(newest.applied);
+  return "";
+}
+
+std::string check_members(const cluster::State& before, const cluster::State& after) {
+  if (!before.formatted || before.replaced_log.index != after.replaced_log.index) return "";
+  for (const auto& [id, was] : before.members) {
+    const cluster::Member* member = after.member(id);
+    const std::string name = "the member at " + to_string(was.address);
+    if (member && after.level > before.level && member->newest < after.level)
+      return "the level is raised beyond " + name;
+    if ((!member || after.is_drained(id)) && may_hold_unrecovered_writes(after, id))
+      return name + " counts as emptied before its writes are recovered";
+  }
+  for (const auto& [vid, vdi] : before.vdis)
+    if (after.applied == before.applied + 1 && !vdi.deleting && before.is_up(vdi.owner) && !after.is_up(vdi.owner) &&
+        current_period(after, vdi.pool) <= before.applied)
+      return "the owner of " + vdi.full_name() + " is down, and its pool has no new period";
+  return "";
+}
+
+}  // namespace sd::sim

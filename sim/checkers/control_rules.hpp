@@ -1,0 +1,23 @@
+// Rules of the control plane. A breach does harm only if further faults follow in a rare order, so each is checked
+// where it is made. Each function returns what is wrong, or an empty string.
+#pragma once
+#include <string>
+
+#include "core/cluster/state.hpp"
+
+namespace sd::sim {
+
+class NodeMachine;
+
+// A leader commits only up to an entry of its own term, and changes the voters one committed step at a time.
+// `committed` is its commit index at an earlier time of the same leadership.
+std::string check_leader(const NodeMachine& leader, std::uint64_t committed);
+
+// No shard serves once any node has applied the removal of its process.
+std::string check_lease(const NodeMachine& machine, const cluster::State& newest);
+
+// Each member can do the cluster's level, and none that recovery may need is called drained, or is forgotten. The loss
+// of an owner makes its pool unclean, since its writes may have reached only some replicas.
+std::string check_members(const cluster::State& before, const cluster::State& after);
+
+}  // namespace sd::sim

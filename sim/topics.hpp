@@ -1,0 +1,75 @@
+// What the focused profiles are made of. Features and faults that are drawn independently seldom meet, so a topic pairs
+// a part of the product with the faults that test it.
+#pragma once
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+namespace sd::sim {
+
+struct Topic {
+  std::uint32_t weight;
+  std::string_view words;
+  std::string_view faults;  // a name that is repeated is drawn more often
+};
+
+// clang-format off
+inline constexpr Topic topics[] = {
+  // Replication and recovery
+  {6, "", "crash crash kill power stop power_all clog partition one_way pause reset"},
+  {3, "nodes=4 gateways=0 grace_ms=0 length_ms=2500", "crash kill power stop drain replace zone_loss"},
+  {3, "ops=150 chaos_ms=8000", "lone_witness lone_owner late_writes relay dark_takeover dark_takeover"},
+  {4, "data_strips=2", "crash kill power power_all clog partition"},
+  {1, "data_strips=4 copies=3", "crash kill power power_all"},
+  {2, "min_copies=2 copies=2", "crash kill partition safe_stop"},
+  {3, "guests=3 moves=1 remembered_writes=2", "reset reset clog crash reconnect"},
+  // Unflushed writes
+  {4, "gateways=1 guests=1 readers=0 resumes=1 w_flush=1 w_fua=6 ops=200 gap_ms=100 length_ms=100",
+   "power_storage"},
+  {2, "resumes=1 guests=2 shared_ms=200", "power_storage power_storage crash reconnect"},
+  // Stores and drives
+  {4, "aims=flush,sync apply_bytes=16384 dirty_objects=2", "power_all power_all crash stall"},
+  {3, "apply_bytes=16384 dirty_objects=2 length_ms=1500", "sync_error"},
+  {4, "copies=2", "full full tight tight crash"},
+  {3, "disks=3", "disk_loss disk_loss plug power_all wipe"},
+  {2, "apply_bytes=16384 gap_ms=100", "rot rot block_rot block_rot read_error lone_rot lost_write lying_sync"},
+  {1, "apply_bytes=16384 gap_ms=100 checks=1 copies=3", "rot rot lost_write"},
+  {3, "copies=2 ops=200 w_flush=12 guests=1 readers=0", "journal_rot journal_rot lost_files drive_image label_rot"},
+  // Background jobs
+  {7, "snapshots=1 chains=1", "crash crash power_all power_storage clog reset tight"},
+  {3, "operates=1", "crash power_all clog reset partition"},
+  {3, "trims=1", "crash power_all clog reset"},
+  // Clients
+  {3, "holders=1 guests=2 readers=0", "reconnect reconnect clog clog pause partition guest_cut"},
+  {2, "holders=1 registers=1 guests=2 readers=0", "reconnect clog clog pause"},
+  {3, "vhost=1 depth=16 burst=16 aims=request,acknowledgement length_ms=100", "kill crash power_storage reconnect"},
+  {1, "io_limits=1 moves=1 depth=16 ops=400", "reconnect slow_reader"},
+  // The control plane
+  {4, "ops=10 length_ms=2500 gap_ms=200 chaos_ms=10000",
+   "clog clog partition one_way pause leader_pair crash stop stall slow_net drift clock_jump"},
+  {4, "ops=30 chaos_ms=8000", "wipe old_image old_image lose_majority replace drain renumber safe_stop"},
+  {2, "pools=1 pool_nodes=2 ops=30 chaos_ms=8000", "relabel rack_loss kill"},
+  {2, "ops=200", "slow_node slow_node narrow hang"},
+  {1, "persists=1 ops=20 chaos_ms=1000", "reconnect"},
+  {1, "ops=60", "evil"},
+  // Threads, transports and releases
+  {4, "shards=3 disks=2", "shard_stall shard_stall shard_stall crash partition plug"},
+  {1, "loops=3 disks=2", "shard_stall crash disk_loss"},
+  {2, "datagrams=1", "crash pause reset partition"},
+  {2, "upgrade=2", "kill crash power stop"},
+  {1, "upgrade=1", "kill crash stop"},
+  {1, "upgrade=1 upgrade_from=4", "kill crash stop"},
+  {1, "upgrade=1 upgrade_from=5", "kill crash stop"},
+};
+
+// Each is added to so many percent of the runs, unless it conflicts with earlier words.
+inline constexpr std::pair<std::uint32_t, std::string_view> side_features[] = {
+  {15, "data_strips=2"}, {10, "snapshots=1 chains=1"}, {5, "operates=1"}, {15, "trims=1"}, {15, "moves=1"},
+  {5, "holders=1 guests=2 readers=0"}, {6, "vhost=1"}, {8, "shards=2"}, {10, "disks=2"}, {35, "extents=1"},
+  {2, "pools=1 pool_nodes=2"}, {4, "upgrade=2"}, {3, "datagrams=1"}, {5, "min_copies=2"}, {2, "checks=1"},
+  {40, "baselines=1"}, {10, "cache_file=1"}, {50, "resumes=1"}, {25, "patient=1"}, {35, "zeros=1"}, {2, "keys=1"},
+  {25, "waits_for_space=1"},
+};
+// clang-format on
+
+}  // namespace sd::sim
