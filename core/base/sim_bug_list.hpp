@@ -394,6 +394,7 @@
   X(retried_entry_is_done, "an index entry whose retry is in flight does not count as pending cleanup")               \
   X(lease_after_stop, "a node that has decided to stop still takes a lease")                                          \
   X(scan_retries_at_once, "the recovery scan retries an unusable index page without a pause")                         \
+  X(verify_removed_object, "a check reads the strips of a removed object for ever, and blocks its writes")            \
   X(evict_under_removal, "an object leaves the owner's table while its removal is checked")                           \
   X(keep_former_damage, "an owner remembers the damage of a node that is no longer a replica")                        \
   X(cached_new_extents, "a new extent store reads its first block from the page cache after a failed sync")           \

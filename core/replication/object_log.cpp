@@ -208,6 +208,13 @@ void ObjectLog::pump_ready(Object& object) {
       if (!answered_without_members(object, id, op)) context_.finish(id, Status::not_found);
       continue;
     }
+    // The object was removed during its check. No replica could answer a read, however often it is peered.
+    if (op.kind == Op::Kind::verify && writes_.acknowledged_version(object) == Version{} &&
+        !SD_BUG(verify_removed_object)) {
+      object.waiting.pop_front();
+      context_.finish(id, Status::ok);
+      continue;
+    }
     if (object.writes.size() + object.preparing.size() >= context_.limits.writes_per_object) return;
     if (object.receipts.holds(context_, object, op)) return;
     const std::optional<Status> by_note = notes::admit_write(context_, object, op);
