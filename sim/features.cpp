@@ -293,7 +293,7 @@ std::vector<Feature> make_rows() { return {
    .excludes = "rot block_rot lying_sync lost_write LOST_STATE label_rot NEW_IDENTITY disk_loss", .avoids = "OWN_PLAN"},
   {.name = "safe_stop", .needs = has_copies, .suits = has_three_nodes_and_copies, .excludes = "upgrade rot lost_write"},
   // The simulator knows nodes by their first address wherever it gives seeds, models pools, or sends datagrams.
-  {.name = "renumber", .excludes = "rot BAD_WRITES NEW_IDENTITY replace drain pools datagrams upgrade"},
+  {.name = "renumber", .excludes = "rot BAD_WRITES NEW_IDENTITY replace drain pools datagrams upgrade persists"},
   {.name = "waits_for_space", .excludes = "vhost upgrade", .flag = &Config::guests_wait_for_space},
   {.name = "zeros", .odds = one_in(Site::dense_load, 3), .flag = &Config::zeros},
   {.name = "registers", .odds = one_in(Site::registers, 2),

@@ -80,6 +80,7 @@ class Drawing {
     c.journal_bytes = 1u << 20;
     c.max_dirty_bytes = c.journal_bytes / 2;
     c.apply_bytes = any_of(Site::limits, {16, 64, 256}) << 10;
+    if (below(Site::limits, 3) == 0) c.limits.dirty_objects = 2;  // or a short run would see no checkpoint
     c.replay_window_bytes = 32u << 10;
     c.meta_cache = any_of(Site::limits, {2, 64});
     c.remembered_writes = any_of(Site::limits, {2, max_recent, max_recent});

@@ -18,6 +18,17 @@ struct DurableNode {
     reader.emplace(world, machine, disk);
   }
 
+  // Its version, and whether it is complete. The removal of a strip that this one has replaced need not be durable.
+  std::pair<Version, bool> newest_copy(Oid oid) {
+    std::pair<Version, bool> newest{};
+    for (const std::uint8_t strip : reader->strips(oid)) {
+      const StoreDone found = reader->query({oid, strip});
+      const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
+      newest = std::max(newest, {version, !found.info.incomplete});
+    }
+    return newest;
+  }
+
   std::string name;
   Decisions decisions{1};  // not the run's: a check must not change it
   SimDisk disk;
@@ -56,12 +67,10 @@ class Comparison {
     std::set<std::string> distinct;
     std::string text;
     for (DurableNode* node : replicas(vdi, oid)) {
-      const auto strips = node->reader->strips(oid);
-      const StoreDone found = node->reader->query({oid, strips.empty() ? std::uint8_t{0} : strips.front()});
-      const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
+      const auto [version, complete] = node->newest_copy(oid);
       if (version.log_index() >= period) continue;
       const std::string copy = version.log_index() < vdi.created_index ? "nothing"
-                               : found.info.incomplete                 ? "an incomplete copy"
+                               : !complete                             ? "an incomplete copy"
                                                                        : "version " + text_of(version);
       distinct.insert(copy);
       text += ", " + node->name + " has " + copy;

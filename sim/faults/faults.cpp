@@ -60,6 +60,10 @@ void Faults::on_event(const Event& event) {
   if (event.a < aimed_fault) return injector_->end(event.a);
   if (world_.healed() || world_.now >= random_until_) return;
   if (event.a == next_fault) return on_due();
+  // A node or a link that returns at the wrong moment is a fault too.
+  constexpr FaultSet may_end_early = bits(FaultClass::partition, FaultClass::one_way, FaultClass::bridge,
+                                          FaultClass::clog, FaultClass::kill, FaultClass::power);
+  if (injector_->choose(5) == 0 && injector_->end_one_of(may_end_early)) return;
   injector_->aimed_at = event.c;
   // Often the next one is aimed at what this one causes.
   if (!strike_any() || injector_->choose(3) == 0) await_moment();

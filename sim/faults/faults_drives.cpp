@@ -97,6 +97,7 @@ bool limit_space(Injector& in, FaultClass kind, std::uint64_t free_bytes, Time l
   SimDisk& disk = in.node(in.bad_node).disk;
   if (disk.used() < in.config.journal_bytes) return false;  // a new node needs space to begin with
   disk.config.capacity = disk.used() + free_bytes;
+  if (in.node(in.bad_node).responds() && in.choose(2) == 0) in.node(in.bad_node).tell_space();
   in.trace("node " + std::to_string(in.bad_node) + " has " + std::to_string(free_bytes) + " bytes free");
   in.keep(kind, 0, length, [&in, &disk] {
     in.world.circumstances.note_shortage(in.world.now);

@@ -133,7 +133,7 @@ bool has_exact_count(const Drive& drive) {
 bool delete_files(Injector& in, FaultClass kind) {
   const auto drive = any_drive(in);
   if (!drive || drive->machine.disk.extents(drive->number).extent_bytes > 0) return false;
-  const bool objects = in.choose(8) != 0;
+  const bool objects = in.choose(16) != 0;
   if (objects && !has_exact_count(*drive)) return false;
   cut_power(in, drive->machine);
   SimDisk& disk = drive->machine.disk;
@@ -142,13 +142,14 @@ bool delete_files(Injector& in, FaultClass kind) {
     return note_loss(in, kind, *drive, "the journal is deleted");
   }
   const std::vector<FileId> files = drive->files(FileKind::object_meta);
+  const bool with_data = in.choose(3) != 0;
   const std::uint64_t certain = in.choose(files.size());
   for (std::size_t i = 0; i < files.size(); ++i) {
     if (i != certain && in.choose(2) == 0) continue;
     disk.lose(files[i]);
-    disk.lose({FileKind::object, files[i].strip, files[i].id, files[i].disk});
+    if (with_data) disk.lose({FileKind::object, files[i].strip, files[i].id, files[i].disk});
   }
-  return note_loss(in, kind, *drive, "objects are deleted");
+  return note_loss(in, kind, *drive, with_data ? "objects are deleted" : "metadata files are deleted");
 }
 
 struct DriveImage {

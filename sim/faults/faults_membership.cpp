@@ -88,6 +88,8 @@ void leave_one_witness(Injector& in, MachineId restored) {
 void start_until_emptied(Injector& in, NodeMachine& machine) {
   machine.start();
   in.keep(FaultClass::old_image, 1u << machine.id(), milliseconds(500) + in.any_length(), [&] {
+    if (machine.running() && machine.standing().serving)
+      in.world.fail(Violation::Class::safety, machine.name() + " serves from an old image");
     in.trace("the operator empties the drives of " + machine.name());
     machine.die(true);
     machine.wipe();

@@ -38,8 +38,28 @@ bool bridge(Injector& in, FaultClass kind) {
 // From a few round trips to more than a lease, with equal odds for each order of magnitude.
 Time any_delay(Injector& in) { return milliseconds(1) + in.choose(2 * in.config.lease >> in.choose(8)); }
 
+Guest& any_guest(Injector& in) { return *in.world.guests[in.choose(in.world.guests.size())]; }
+
+// A guest's requests, or their replies, are held between its node and the owner. It or its node then tries again.
+bool strand_requests(Injector& in, FaultClass kind) {
+  Guest& guest = any_guest(in);
+  const auto owner = in.owner();
+  if (!owner || *owner == guest.gateway() || !guest.connected()) return false;
+  NodeSet from = 1u << guest.gateway(), to = 1u << *owner;
+  if (in.choose(3) == 0) std::swap(from, to);
+  const Time length = milliseconds(100) + in.choose(in.config.lease);
+  block_one_way(in, kind, from, to, length);
+  guest.stir();
+  in.later(in.choose(length / 2), [&in, &guest] {
+    if ((in.config.faults & bit(FaultClass::reconnect)) != 0) guest.change_gateway();
+    if ((in.config.faults & bit(FaultClass::reset)) != 0) in.world.network.reset_one(guest.gateway());
+  });
+  return true;
+}
+
 bool clog(Injector& in, FaultClass kind) {
   if (in.config.nodes < 2 || in.any_active(network_cuts)) return false;
+  if (!in.world.guests.empty() && in.choose(2) == 0 && strand_requests(in, kind)) return true;
   for (std::uint64_t links = 1 + in.choose(3); links > 0; --links) {
     MachineId from = in.any_node(), to = in.other_than(from, in.config.nodes);
     if (in.choose(2) == 0) std::swap(from, to);
@@ -52,11 +72,15 @@ bool stall_shards(Injector& in, FaultClass kind) {
   NodeMachine& machine = in.node(in.any_node());
   const std::uint32_t count = machine.options().shards + machine.options().store_loops;
   if (!machine.running() || count < 2) return false;
-  const Time length = any_delay(in);
+  // Shard 0 has the links for leases, so to the other nodes its stall looks like a cut.
+  const bool first_hangs = in.choose(8) == 0 && !in.any_active(network_cuts);
+  const Time length = first_hangs ? in.past_lease() : any_delay(in);
+  if (first_hangs) in.separate(FaultClass::partition, 1u << machine.id(), in.all_but(1u << machine.id()), length);
   in.trace("messages between shards of " + machine.name() + " are late");
   for (ShardIndex from = 0; from < count; ++from)
     for (ShardIndex to = 0; to < count; ++to)
-      if (from != to && in.choose(2) == 0) machine.hold_messages(from, to, in.world.now + length);
+      if (from != to && (first_hangs ? from == 0 : in.choose(2) == 0))
+        machine.hold_messages(from, to, in.world.now + length);
   in.keep(kind, 0, length);
   return true;
 }
@@ -120,8 +144,6 @@ bool slow_node(Injector& in, FaultClass kind) {
   }
   return true;
 }
-
-Guest& any_guest(Injector& in) { return *in.world.guests[in.choose(in.world.guests.size())]; }
 
 bool cut_guest(Injector& in, FaultClass kind) {
   const Guest& guest = any_guest(in);

@@ -29,7 +29,7 @@ Injector::~Injector() = default;
 std::uint64_t Injector::choose(std::uint64_t bound) { return world.decisions.choose(Site::fault_plan, bound); }
 
 MachineId Injector::any_node() {
-  if (aimed_at && choose(3) == 0) return *aimed_at;
+  if (aimed_at && choose(2) == 0) return *aimed_at;
   if (const auto serving = aimed_at ? owner() : std::nullopt; serving && choose(3) == 0) return *serving;
   return static_cast<MachineId>(world.decisions.choose(Site::fault_target, config.nodes));
 }
@@ -40,6 +40,9 @@ MachineId Injector::other_than(MachineId node, std::uint32_t among) {
 
 Time Injector::any_length() {
   const Time longest = config.fault_length;
+  // Around the moment when a silent node is removed.
+  if (longest > config.lease && choose(4) == 0)
+    return config.lease * 3 / 4 + choose(config.lease / 2 + config.lease_margin);
   return milliseconds(10) + (choose(2) == 0 ? choose(longest) : choose(longest / 8 + 1));
 }
 
@@ -72,6 +75,14 @@ void Injector::end(std::uint32_t id) {
     trace("end of " + std::string(fault_names[static_cast<std::size_t>(fault.kind)]));
   }
   if (fault.end) fault.end();
+}
+
+bool Injector::end_one_of(FaultSet classes) {
+  const auto found =
+      std::ranges::find_if(active_, [&](const auto& each) { return (classes & bit(each.second.kind)) != 0; });
+  if (found == active_.end()) return false;
+  end(found->first);
+  return true;
 }
 
 void Injector::end_all() {

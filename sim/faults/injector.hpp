@@ -47,7 +47,8 @@ class Injector {
   void keep(FaultClass kind, NodeSet nodes, Time length, Action end = {});
   void later(Time delay, Action action) { keep(FaultClass::count, 0, delay, std::move(action)); }  // nothing is active
   void restart_after(FaultClass kind, NodeSet nodes, Time length);
-  void end(std::uint32_t id);  // its timer has fired
+  void end(std::uint32_t id);         // its timer has fired
+  bool end_one_of(FaultSet classes);  // before its time; false: none is active
   void end_all();
   bool any_active(FaultSet classes) const;
   NodeSet nodes_hit_by(FaultSet classes) const;
