@@ -169,7 +169,7 @@ sd_test_with(core_cluster core_api core_compat core_space core_health core_admin
 sd_test_with(core_store core_drives core_member core_background)
 sd_test_with(core_node core_replication core_volume core_recovery core_ownership core_vdi_jobs core_gateway core_keeper core_qos core_nbd core_vhost core_front)
 sd_test_with(core_host core_nfs core_http core_s3 core_swift core_monitor core_backup core_mirror)
-sd_test_with(sim_protection sim_disasters)
+sd_test_with(sim_protection sim_disasters sim_io_path)
 sd_test_with(runtime_node secure runtime_os runtime_net runtime_client runtime_vhost)
 sd_test_with(runtime_backup runtime_bucket runtime_map options dog_arguments dog_output)
 sd_test_with(runtime_catalog runtime_rescue runtime_nfs runtime_http runtime_objects runtime_monitor)
@@ -219,6 +219,7 @@ sd_folder(core_node core/node O2 core_access core_admin core_api core_background
 sd_folder(core_monitor core/services/monitor O0 core_api core_base core_health core_node core_space nlohmann_json::nlohmann_json)
 
 sd_folder(sim_disasters sim/disasters O1 core_admin core_api core_base core_compat core_health core_mirror core_node core_store sim sim_protection)
+sd_folder(sim_io_path sim/io_path O1 core_background core_base core_cluster core_ec core_gateway core_member core_peer core_recovery core_store core_volume sim)
 sd_folder(sim_protection sim/protection O1 core_api core_backup core_cluster core_compat core_health core_mirror core_nbd sim)
 sd_folder(sim sim O2 core_access core_api core_background core_base core_cluster core_compat core_datagram core_drives core_ec core_file_io core_gateway core_health core_member core_nbd core_node core_peer core_raft core_recovery core_replication core_space core_store core_vhost core_volume)
 sd_folder(secure runtime/secure O2 core_access core_base core_datagram OpenSSL::SSL fmt::fmt)

@@ -1,9 +1,9 @@
-#include "sim/io_path/data_member.hpp"
+#include "sim/io_path/member.hpp"
 
 #include "core/base/assert.hpp"
 #include "sim/checkers/device_model.hpp"
 
-namespace sd::sim {
+namespace sd::sim::io_path {
 
 namespace {
 constexpr std::uint64_t plenty = 1ull << 40;
@@ -26,7 +26,7 @@ StoredMember::StoredMember(NodeId id, BufferPool& pool, const cluster::State& st
 
 ExtentDrive StoredMember::extents(std::uint8_t number) const {
   if ((options_.extent_drives >> number & 1) == 0) return {};
-  return {options_.store.journal_bytes, 4u << 20};
+  return {options_.store.journal_bytes, 16u << 20};
 }
 
 StoredMember::~StoredMember() { stop(false); }
@@ -34,11 +34,11 @@ StoredMember::~StoredMember() { stop(false); }
 void StoredMember::start(Time now) {
   disks_ = std::make_unique<Disks>(options_.store, 1, pool_, random_.next());
   for (const std::uint8_t number : numbers_)
-    disks_->add(now, number, number + 1u, fx_.store, Disks::Past::unknown, {}, extents(number));
+    disks_->add(now, number, number + 1u, fx.store, Disks::Past::unknown, {}, extents(number));
   submit();
   while (!disks_->ready()) {
     SD_ASSERT(!disks_->failed() && disk_.in_flight() > 0, "a store opens on a disk that keeps its contract");
-    disks_->on_disk(now, disk_.complete_any(), fx_.store);
+    disks_->on_disk(now, disk_.complete_any(), fx.store);
     submit();
   }
   for (const std::uint8_t number : numbers_) disks_->set_space(number, plenty, plenty);
@@ -52,10 +52,7 @@ void StoredMember::stop(bool power) {
   replica_.reset();
   disks_.reset();
   seen_.clear();
-  fx_ = {};
-  replies.clear();
-  requests.clear();
-  digests.clear();
+  fx = {};
   if (power)
     disk_.power_loss();
   else
@@ -67,10 +64,10 @@ bool StoredMember::lose_disk(Time now, std::uint64_t applied) {
   const std::size_t which = 1 + random_.below(numbers_.size() - 1);
   const std::uint8_t number = numbers_[which];
   numbers_.erase(numbers_.begin() + static_cast<std::ptrdiff_t>(which));
-  disks_->take_out(now, number, "it is gone", fx_.store);
+  disks_->take_out(now, number, "it is gone", fx.store);
   disks_->miss(applied);
   disks_->loss_is_noted();
-  std::erase_if(fx_.store.disk, [&](const DiskOp& op) { return op.file.disk == number; });
+  std::erase_if(fx.store.disk, [&](const DiskOp& op) { return op.file.disk == number; });
   disk_.lose(number);
   seen_.erase(number);
   return true;
@@ -92,52 +89,48 @@ std::string_view StoredMember::check_state() {
 }
 
 void StoredMember::submit() {
-  for (DiskOp& op : fx_.store.disk) disk_.submit(std::move(op));
-  fx_.store.disk.clear();
+  for (DiskOp& op : fx.store.disk) disk_.submit(std::move(op));
+  fx.store.disk.clear();
 }
 
 void StoredMember::on_request(Time now, NodeId from, peer::ObjectRequest&& request, bool member) {
-  replica_->on_request(now, from, std::move(request), member, fx_);
+  replica_->on_request(now, from, std::move(request), member, fx);
 }
 
 void StoredMember::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
-  replica_->on_reply(now, from, std::move(reply), fx_);
+  replica_->on_reply(now, from, std::move(reply), fx);
 }
 
 void StoredMember::on_digest_request(Time now, NodeId from, peer::DigestRequest&& request, bool member) {
-  replica_->on_digest_request(now, from, std::move(request), member, fx_);
+  replica_->on_digest_request(now, from, std::move(request), member, fx);
 }
 
-void StoredMember::on_state(Time now, bool member) { replica_->on_state(now, member, fx_); }
+void StoredMember::on_state(Time now, bool member) { replica_->on_state(now, member, fx); }
 
-void StoredMember::tick(Time now) {
-  disks_->tick(now, fx_.store);
-  replica_->tick(now, fx_);
-  if (numbers_.size() > 1) {
-    // Now and then one is emptied, or filled again.
-    if (random_.below(16) == 0) disks_->empty(numbers_[random_.below(numbers_.size())], random_.below(2) == 0);
+void StoredMember::tick(Time now, bool may_empty_drives) {
+  disks_->tick(now, fx.store);
+  replica_->tick(now, fx);
+  if (may_empty_drives && numbers_.size() > 1 && random_.below(16) == 0) {
+    const std::uint8_t number = numbers_[random_.below(numbers_.size())];
+    disks_->empty(number, random_.below(2) == 0);
   }
-  replica_->rebalance(now, fx_);
+  replica_->rebalance(now, fx);
 }
 
 bool StoredMember::settle(Time now) {
-  replica_->on_store(now, fx_);
-  disks_->flush_batch(now, fx_.store);
+  replica_->on_store(now, fx);
+  disks_->flush_batch(now, fx.store);
   submit();
-  std::ranges::move(fx_.replies, std::back_inserter(replies));
-  std::ranges::move(fx_.requests, std::back_inserter(requests));
-  std::ranges::move(std::exchange(fx_.digests, {}), std::back_inserter(digests));
-  fx_.replies.clear();
-  fx_.requests.clear();
+  fx.fences.clear();
   replica_->set_full(disks_->space_left() < options_.store.reserve_bytes);
-  return !fx_.store.done.empty();
+  return !fx.store.done.empty();
 }
 
-void StoredMember::step(Time now) { disks_->on_disk(now, disk_.complete_any(), fx_.store); }
+void StoredMember::step(Time now) { disks_->on_disk(now, disk_.complete_any(), fx.store); }
 
-void StoredMember::set_room(bool room) {
+void StoredMember::set_full(bool full) {
   if (!disks_) return;
-  for (const std::uint8_t number : numbers_) disks_->set_space(number, room ? plenty : 0, plenty);
+  for (const std::uint8_t number : numbers_) disks_->set_space(number, full ? 0 : plenty, plenty);
 }
 
 void StoredMember::set_tight(bool tight) {
@@ -172,4 +165,4 @@ void StoredMember::damage(Random& random, const std::vector<std::pair<Oid, std::
   if (bytes && at < bytes->size()) (*bytes)[at] ^= std::byte{0x10};
 }
 
-}  // namespace sd::sim
+}  // namespace sd::sim::io_path

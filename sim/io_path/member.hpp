@@ -1,4 +1,4 @@
-// The storing part of a DataNode (data_wiring.hpp): takes requests about objects, and answers each in its own time.
+// The storing part of a Host (host.hpp): takes requests about objects, and answers each in its own time.
 // It is a Replica on stores on disks that keep their contract at its worst.
 #pragma once
 #include <map>
@@ -15,7 +15,7 @@
 #include "core/store/store_invariants.hpp"
 #include "core/store/testing/memory_disk.hpp"
 
-namespace sd::sim {
+namespace sd::sim::io_path {
 
 class StoredMember {
  public:
@@ -38,8 +38,8 @@ class StoredMember {
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply);
   void on_digest_request(Time now, NodeId from, peer::DigestRequest&& request, bool member);
   void on_state(Time now, bool member);
-  void tick(Time now);
-  // Moves what it has done to `replies` and `requests`. True if there is more to move.
+  void tick(Time now, bool may_empty_drives);
+  // Carries effects between the replica, the stores and the drives. True if there is more to carry.
   bool settle(Time now);
 
   // Work under way, any part of which may end next.
@@ -49,7 +49,7 @@ class StoredMember {
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state();
 
-  void set_room(bool room);
+  void set_full(bool full);
   // All its free space is reserved for writes, also after a restart.
   void set_tight(bool tight);
   // It is tight, or has lacked space for a copy in this epoch and still misses it.
@@ -59,11 +59,10 @@ class StoredMember {
   bool lose_disk(Time now, std::uint64_t applied);
   // Damages some stored block, if it finds one.
   void damage(Random& random, const std::vector<std::pair<Oid, std::uint32_t>>& blocks);
-  const Disks& store() const { return *disks_; }  // while it runs
+  const Disks& store() const { return *disks_; }        // while it runs
+  const Replica& replica() const { return *replica_; }  // likewise
 
-  std::vector<std::pair<NodeId, peer::ObjectReply>> replies;
-  std::vector<std::pair<NodeId, peer::ObjectRequest>> requests;
-  std::vector<std::pair<NodeId, peer::DigestReply>> digests;
+  ReplicaEffects fx;  // the caller takes its messages
 
  private:
   void submit();
@@ -82,8 +81,7 @@ class StoredMember {
   bool tight_ = false;
   std::unique_ptr<Disks> disks_;
   std::unique_ptr<Replica> replica_;
-  ReplicaEffects fx_;
   std::map<std::uint8_t, StoreObservation> seen_;  // of this incarnation's stores
 };
 
-}  // namespace sd::sim
+}  // namespace sd::sim::io_path

@@ -1,0 +1,130 @@
+#include "sim/io_path/copies.hpp"
+
+#include <algorithm>
+#include <ranges>
+
+#include "core/ec/geometry.hpp"
+
+namespace sd::sim::io_path {
+
+void CopyChecker::fail(Oid oid, const std::string& what) {
+  context_.fail("the clean object " + to_string(oid) + " " + what, Violation::Class::durability);
+}
+
+peer::ObjectReply CopyChecker::ask(NodeId member, ObjectOp op, Oid oid, std::uint32_t offset, std::uint32_t length) {
+  peer::ObjectRequest request;
+  request.asker = peer::Asker::scrub;  // an owner that is down would be refused
+  request.op = op;
+  request.vid = oid.vid();
+  request.generation = cluster_.host(member).state.generation(oid.vid());
+  request.oid = oid;
+  request.offset = offset;
+  request.length = length;
+  peer::ObjectReply none;
+  none.status = Status::unavailable;
+  Host& at = cluster_.host(member);
+  if (!at.alive() || !at.in_cluster() || at.drive_lost_at != 0) return none;
+  return cluster_.inspect(at, std::move(request)).value_or(none);
+}
+
+std::vector<Oid> CopyChecker::named_objects() {
+  std::vector<Oid> named;
+  for (const auto& [vid, vdi] : cluster_.state().vdis) {
+    const Oid index = Oid::index_object(vid, 0);
+    if (vdi.deleting || vdi.owner == 0 || cluster_.acting(index).empty()) continue;
+    named.push_back(index);
+    for (const std::uint32_t object : context_.plan.objects) {
+      constexpr std::uint32_t size = limits::index_entry_size;
+      const Payload entry = ask(cluster_.acting(index).back(), ObjectOp::read, index, object * size, size).payload;
+      if (ObjectMap::entries_of(entry, vid).front().owner != 0) named.push_back(Oid::data(vid, object));
+    }
+  }
+  return named;
+}
+
+void CopyChecker::on_committed(const cluster::CommandBody& command) {
+  if (command.is<cluster::MarkClean, cluster::MarkRangesClean>()) marked_ = true;
+}
+
+void CopyChecker::step() {
+  if (!std::exchange(marked_, false) || cluster_.state().epochs.size() > 1) return;
+  for (const Oid oid : named_objects()) compare_versions(oid, false);
+}
+
+void CopyChecker::compare_all(bool with_data) {
+  for (const Oid oid : named_objects()) {
+    const Redundancy redundancy = cluster_.state().find(oid.vid())->redundancy(oid);
+    const std::vector<NodeId> members = compare_versions(oid, true);
+    if (!with_data || members.size() < redundancy.size()) continue;
+    const auto in_strip = [&](std::uint32_t bytes) {
+      return (bytes / limits::block_size + redundancy.data - 1) / redundancy.data * limits::block_size;
+    };
+    compare_data(oid, redundancy, members, 0, oid.is_data() ? in_strip(Guests::used_bytes) : 2 * limits::block_size);
+    if (context_.plan.ends)
+      compare_data(oid, redundancy, members, in_strip(limits::object_size) - limits::chunk_size, limits::chunk_size);
+  }
+}
+
+// Returns the members that hold the object, by strip.
+std::vector<NodeId> CopyChecker::compare_versions(Oid oid, bool at_rest) {
+  std::map<std::uint64_t, NodeId> holders;
+  std::set<std::string> versions;
+  std::string all;
+  bool has_double = false;
+  for (const NodeId id : cluster_.acting(oid)) {
+    const peer::ObjectReply reply = ask(id, ObjectOp::query, oid, 0, 0);
+    const bool is_new = reply.newest().log_index() >= cluster_.state().epochs.back().log_index;
+    const bool is_unsure = reply.blind_through != 0 && reply.version == Version{};  // until it has applied the mark
+    if (!at_rest && (reply.status != Status::ok || is_new || is_unsure)) return {};
+    const std::string version = describe(reply.newest()) + (reply.exists ? "" : " absent") +
+                                (reply.incomplete ? " incomplete" : "") +
+                                (at_rest && !reply.pending.empty() ? " pending" : "");
+    versions.insert(version);
+    all += " " + version + " at node" + std::to_string(id);
+    if (reply.exists && !holders.emplace(reply.strip != 0 ? reply.strip : id, id).second) has_double = true;
+  }
+  if (versions.size() > 1) fail(oid, "differs:" + all);
+  if (has_double) fail(oid, "has one strip twice");
+  const auto members = std::views::values(holders);
+  return {members.begin(), members.end()};
+}
+
+void CopyChecker::compare_data(Oid oid, Redundancy redundancy, const std::vector<NodeId>& members, std::uint32_t offset,
+                               std::uint32_t length) {
+  std::vector<Slice> stored;
+  for (const NodeId id : members) {
+    stored.push_back(joined(ask(id, ObjectOp::read, oid, offset, length).payload, context_.pool));
+    if (stored.back().size() != length) return fail(oid, "cannot be read at node" + std::to_string(id));
+  }
+  std::vector<Slice> expected(redundancy.parity, stored.front());
+  if (redundancy.coded()) {
+    std::vector<const std::byte*> data;
+    std::vector<std::byte*> parity;
+    for (std::size_t i = 0; i < redundancy.data; ++i) data.push_back(stored[i].data());
+    for (Slice& each : expected) parity.push_back((each = context_.pool.zeros(length)).mutable_data());
+    ec::Codec(ec::policy_of(redundancy)).encode(data, parity, length);
+  }
+  for (std::size_t i = 0; i < expected.size(); ++i)
+    if (stored[redundancy.data + i].text() != expected[i].text())
+      fail(oid, redundancy.coded() ? "has a parity that does not fit its data" : "has copies that differ");
+}
+
+std::string CopyChecker::find_garbage(bool emptied) const {
+  const cluster::State& state = cluster_.state();
+  for (const auto& [vid, vdi] : state.vdis)
+    if (vdi.deleting) return "the log keeps the deleted entry of " + to_string(Oid::data(vid, 0));
+  for (const Host& at : cluster_.hosts) {
+    for (const Oid oid : at.member.store().objects()) {
+      const char* why = !state.find(oid.vid())                                 ? "deleted"
+                        : std::ranges::count(cluster_.acting(oid), at.id) == 0 ? "misplaced"
+                        : emptied && oid.is_data()                             ? "trimmed"
+                                                                               : nullptr;
+      if (why) return at.name() + " keeps the " + why + " object " + to_string(oid);
+    }
+    if (at.member.replica().under_way() > 0) return at.name() + " keeps a job of its replica";
+    if (emptied && at.gateway->volumes() > 0) return at.name() + " keeps the machines of an idle VDI";
+  }
+  return {};
+}
+
+}  // namespace sd::sim::io_path

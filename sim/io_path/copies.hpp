@@ -1,0 +1,32 @@
+// Checks what the members store whenever the cluster becomes clean, and while the cluster is at rest.
+#pragma once
+#include "sim/io_path/guests.hpp"
+
+namespace sd::sim::io_path {
+
+class CopyChecker final : public Observer {
+ public:
+  CopyChecker(Context& context, Cluster& cluster) : context_(context), cluster_(cluster) {}
+
+  // At rest all replicas of each object that an index names have one version. `with_data`: copies are equal, and parity strips fit their data.
+  void compare_all(bool with_data);
+  // If recovery has just ended, compares the versions of the objects that nobody has written in this epoch.
+  void step();
+  // Names something that should go away by itself; empty if there is nothing. `emptied`: no VDI has data or snapshots.
+  std::string find_garbage(bool emptied) const;
+
+ private:
+  void on_committed(const cluster::CommandBody& command) override;
+  std::vector<Oid> named_objects();
+  peer::ObjectReply ask(NodeId member, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length);
+  std::vector<NodeId> compare_versions(Oid oid, bool at_rest);
+  void compare_data(Oid oid, Redundancy redundancy, const std::vector<NodeId>& members, std::uint32_t offset,
+                    std::uint32_t length);
+  void fail(Oid oid, const std::string& what);
+
+  Context& context_;
+  Cluster& cluster_;
+  bool marked_ = false;
+};
+
+}  // namespace sd::sim::io_path

@@ -1,0 +1,295 @@
+#include "sim/io_path/durability.hpp"
+
+#include <algorithm>
+
+#include "core/cluster/placement.hpp"
+#include "core/ec/geometry.hpp"
+
+namespace sd::sim::io_path {
+
+namespace {
+
+// The object's blocks that the write touches, and those to which it gives something other than zeros.
+std::pair<Blocks, Blocks> blocks_of_write(Redundancy redundancy, const peer::ObjectRequest& write, BufferPool& pool) {
+  Blocks touched, data;
+  if (write.strip > redundancy.data) return {};
+  const Slice payload = joined(write.payload, pool);
+  const auto add = [&](std::uint32_t place, std::uint32_t at, std::uint32_t length) {
+    if (place >= limits::object_size) return;
+    touched |= blocks_touched(place, length);
+    data |= blocks_touched(place, length) & ~blocks_of_zeros(place, payload.part(at - write.offset, length));
+  };
+  if (write.strip == 0)
+    add(write.offset, write.offset, write.length);
+  else
+    ec::Geometry(redundancy).pieces({write.strip, write.offset, write.length}, add);
+  return {touched, data};
+}
+
+}  // namespace
+
+// False for an entry whose number is in use again.
+bool DurabilityChecker::is_current(const cluster::State& state, Vid vid) {
+  const cluster::Vdi* vdi = state.find(vid);
+  if (!vdi || vdi->created_index < created_[vid]) return false;
+  if (std::exchange(created_[vid], vdi->created_index) == vdi->created_index) return true;
+  std::erase_if(volatile_, [&](const Write& write) { return write.oid.vid() == vid; });
+  std::erase_if(objects_, [&](const auto& each) { return each.first.vid() == vid; });
+  return true;
+}
+
+void DurabilityChecker::on_submitted(const IoRequest& request) {
+  constexpr std::uint64_t size = limits::piece_size, pieces = limits::object_size / size;
+  if (request.kind != IoRequest::Kind::zero) return;
+  for (std::uint64_t piece = (request.offset + size - 1) / size; piece < (request.offset + request.length) / size;
+       ++piece)
+    trimmed_[piece / pieces] |= Pieces{1} << piece % pieces;
+}
+
+void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
+  const cluster::State& state = from.state;
+  if (std::holds_alternative<peer::DigestReply>(packet.message))  // it has flushed the writes of earlier epochs
+    std::erase_if(volatile_, [&](const Write& write) {
+      return !write.member_stopped && write.member == from.id && write.generation < state.epochs.back().log_index;
+    });
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  if (!request || request->asker != peer::Asker::owner || !is_current(state, request->vid)) return;
+  const Oid oid = request->oid;
+  const Version settled = request->op == ObjectOp::settle ? request->version : request->settled;
+  if (settled != Version{} && !request->drop)
+    expect_durable(state, "a commit", [&](const Write& write) {
+      return write.oid == oid && write.version == settled && write.generation == request->generation;
+    });
+  if (request->op == ObjectOp::collect && oid.is_data() && !state.find(oid.vid())->hidden)
+    expect_durable(state, "a removal",
+                   [&](const Write& write) { return is_entry(write, oid.vid(), oid.index(), oid.index() + 1ull); });
+  if (is_change(*request)) on_write(state, packet.to, *request);
+}
+
+void DurabilityChecker::on_write(const cluster::State& state, NodeId member, const peer::ObjectRequest& request) {
+  const bool of_strip = request.op == ObjectOp::write && request.strip != 0;
+  if (of_strip) {
+    Rows& rows = objects_[request.oid].rows[request.version];
+    rows.sent |= 1U << request.strip;
+    if (request.length > rows.length) rows = {request.offset, request.length, rows.sent};
+  }
+  if (request.length == 0 || !sent_.emplace(member, request.oid, request.version).second) return;
+  const auto [at, first] = changes_.try_emplace({request.oid, request.version});
+  Change& change = at->second;
+  if (request.oid.is_data() && (first || of_strip))
+    note_coverage(state, request, change);
+  else if (first && request.length == limits::index_entry_size)
+    on_entry(state, request, change);
+  if (state.is_up(member))
+    volatile_.push_back({member, request.oid, request.version, request.offset, request.length, request.generation,
+                         request.origin != Origin{}, 0, false, !state_.is_up(member), &change});
+}
+
+// The range of a strip's trim stands for whole rows of the object.
+void DurabilityChecker::note_coverage(const cluster::State& state, const peer::ObjectRequest& request, Change& change) {
+  const cluster::Vdi& vdi = *state.find(request.vid);
+  const std::uint32_t strips = vdi.redundancy(request.oid).data, index = request.oid.index();
+  const std::uint32_t begin = request.offset * strips,
+                      end = std::min(limits::object_size, begin + request.length * strips);
+  const Blocks blocks = blocks_touched(begin, end - begin);
+  Object& object = objects_[request.oid];
+  if (request.op == ObjectOp::zero) {
+    if (vdi.hidden && request.origin == Origin{}) check_children(state, vdi.vid, index, blocks, "a trim");
+    object.held &= ~blocks;
+    return;
+  }
+  const auto [touched, data] = blocks_of_write(vdi.redundancy(request.oid), request, context_.pool);
+  const Blocks stored = request.strip == 0 ? touched : data;
+  change.covers |= stored & ~object.written & ~object.covered.value_or(Blocks{});
+  object.written |= stored;
+  object.held = (object.held & ~touched) | data;
+  change.stores |= data;
+}
+
+// A member holds a prefix of an object's writes, so a reply covers the earlier ones too.
+void DurabilityChecker::acknowledge(NodeId member, Oid oid, Version up_to) {
+  for (Write& write : volatile_)
+    if (write.member == member && write.oid == oid && write.version <= up_to && write.acknowledged == 0)
+      write.acknowledged = arrivals_;
+}
+
+// The write may be lost.
+void DurabilityChecker::doubt(const Write& write) {
+  if (write.oid.is_data())
+    objects_[write.oid].held &= ~write.change->stores;
+  else
+    objects_[Oid::data(write.oid.vid(), write.offset / limits::index_entry_size)].held.reset();
+}
+
+void DurabilityChecker::on_write_reply(NodeId member, const peer::ObjectRequest& request, Status status) {
+  if (status == Status::ok) acknowledge(member, request.oid, request.version);
+  // A copy that has failed for lack of space is not relied on at the other replicas either.
+  const bool copy_failed = status == Status::no_space && request.origin == Origin{} && request.oid.is_data();
+  std::erase_if(volatile_, [&](const Write& write) {
+    if (write.oid != request.oid || (write.member != member && !copy_failed)) return false;
+    if (status == Status::ok) return request.fua && write.version <= request.version;
+    if (write.version != request.version || write.acknowledged != 0) return false;
+    if (write.member == member) sent_.erase({member, write.oid, write.version});
+    if (status != Status::behind) doubt(write);
+    return true;
+  });
+}
+
+void DurabilityChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const peer::ObjectRequest& request = arrival.request;
+  if (request.asker != peer::Asker::owner) return;
+  if (is_change(request)) return on_write_reply(at.id, request, reply.status);
+  if (reply.status != Status::ok) return;
+  const bool peers = request.op == ObjectOp::query && !request.blocks;  // that decides the fate of writes in flight
+  if (peers) acknowledge(at.id, request.oid, reply.newest());
+  std::erase_if(volatile_, [&](const Write& write) {
+    const bool earlier = write.generation < request.generation, here = write.member == at.id;
+    const bool flushed = request.op == ObjectOp::flush && here && !write.member_stopped &&
+                         write.oid.vid() == request.vid &&
+                         (earlier || (write.acknowledged != 0 && write.acknowledged < arrival.number));
+    const bool decided =
+        peers && write.oid == request.oid && ((here && write.acknowledged == 0) || (write.member_left && earlier));
+    const bool replaced = here && write.oid == request.oid && (request.op == ObjectOp::exclude || request.drop) &&
+                          write.version <= request.version;
+    if (write.acknowledged == 0 && (flushed || decided)) doubt(write);
+    return flushed || decided || replaced;
+  });
+}
+
+void DurabilityChecker::on_stopped(const Host& at, bool) {
+  for (Write& write : volatile_) {
+    if (write.member == at.id || write.acknowledged == 0) doubt(write);
+    if (write.member == at.id) write.member_left = write.member_stopped = true;
+  }
+}
+
+void DurabilityChecker::on_committed(const cluster::CommandBody&) {
+  for (Write& write : volatile_) {
+    const cluster::Member& member = *state_.member(write.member);
+    write.member_left = write.member_left || !member.up || member.sidelined;
+    if (write.acknowledged == 0 && write.generation != state_.generation(write.oid.vid())) doubt(write);
+  }
+}
+
+bool DurabilityChecker::is_entry(const Write& write, Vid vid, std::uint64_t first, std::uint64_t end) {
+  const std::uint64_t object = write.offset / limits::index_entry_size;
+  return write.oid == Oid::index_object(vid, 0) && object >= first && object < end;
+}
+
+void DurabilityChecker::on_entry(const cluster::State& state, const peer::ObjectRequest& request, Change& change) {
+  const cluster::Vdi& vdi = *state.find(request.vid);
+  const std::uint32_t object = request.offset / limits::index_entry_size;
+  const Oid oid = Oid::data(vdi.vid, object);
+  const ObjectMap::Object entry = ObjectMap::entries_of(request.payload, vdi.vid).front();
+  Object& known = objects_[oid];
+  if (entry == ObjectMap::Object{}) {
+    known.dropped = true;
+    if (vdi.hidden) check_children(state, vdi.vid, object, ~Blocks{}, "a drop");
+    return;
+  }
+  change.covers = known.covered ? blocks_of(~entry.missing) & ~*known.covered & ~known.written : ~Blocks{};
+  known.covered = known.covered.value_or(Blocks{}) | blocks_of(~entry.missing);
+  const Pieces completed = std::exchange(known.missing, entry.missing) & ~entry.missing & ~trimmed_[object];
+  if (entry == ObjectMap::tombstone_of(vdi.vid)) {
+    known.held.reset();
+    return;
+  }
+  // A conversion trims the whole of each object that has moved.
+  if (vdi.parent == 0 || (vdi.successor != 0 && object < vdi.moved)) return;
+  const std::uint32_t strips = vdi.redundancy(oid).data;
+  expect_durable(state, "an index entry", [&](const Write& write) {
+    return write.oid == oid && (pieces_touched(write.offset * strips, write.length * strips) & completed) != 0;
+  });
+}
+
+// The blocks that may have been written while their strip was away.
+Blocks DurabilityChecker::in_parity_only(Oid oid, Redundancy redundancy) {
+  Blocks blocks;
+  const auto add = [&](std::uint32_t place, std::uint32_t, std::uint32_t length) {
+    if (place < limits::object_size) blocks |= blocks_touched(place, length);
+  };
+  for (const auto& [version, rows] : objects_[oid].rows)
+    for (std::uint8_t strip = 1; strip <= redundancy.data; ++strip)
+      if ((rows.sent >> strip & 1) == 0) ec::Geometry(redundancy).pieces({strip, rows.offset, rows.length}, add);
+  return blocks;
+}
+
+void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, std::uint32_t object,
+                                       const Blocks& freed, const char* step) {
+  const Blocks lost = freed & objects_[Oid::data(hidden, object)].held;
+  for (const Vid child : state.children(hidden)) {
+    const cluster::Vdi& vdi = *state.find(child);
+    if (!is_current(state, child) || vdi.inherited <= std::uint64_t{object} * limits::object_size) continue;
+    const Oid oid = Oid::data(child, object);
+    const Object& own = objects_[oid];
+    const Blocks covered =
+        own.covered ? *own.covered | own.written | in_parity_only(oid, vdi.redundancy(oid)) : Blocks{};
+    if (!vdi.hidden && (lost & ~covered).any())
+      fail(std::string(step) + " takes blocks of object " + std::to_string(object) +
+           " from a child that still shares them");
+    expect_durable(state, step, [&](const Write& write) {
+      return (write.oid == oid || is_entry(write, child, object, object + 1)) && (write.change->covers & lost).any();
+    });
+  }
+}
+
+void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::CommandBody& command) {
+  const auto is_within = [](const Write& write, Vid vid, std::uint64_t first, std::uint64_t end) {
+    const bool of_data =
+        write.oid.is_data() && write.oid.vid() == vid && write.oid.index() >= first && write.oid.index() < end;
+    return of_data || is_entry(write, vid, first, end);
+  };
+  if (const auto* move = command.get_if<cluster::MoveOn>()) {
+    const cluster::Vdi& vdi = *state.find(move->disk.vid);
+    if (!moves_.emplace(state.find(vdi.successor)->created_index, move->from, move->to).second) return;  // a retry
+    expect_durable(state, "MoveOn", [&](const Write& write) {
+      return is_within(write, vdi.successor, move->from, move->to) || is_within(write, vdi.vid, move->to, move->from);
+    });
+  } else if (const auto* handover = command.get_if<cluster::HandOver>()) {
+    expect_durable(state, "HandOver", [&](const Write& write) {
+      return write.oid.vid() == handover->vid && write.of_guest && !write.member_left;
+    });
+  } else if (const auto* seal = command.get_if<cluster::SealVdi>()) {
+    const cluster::Vdi* parent = state.find(state.find(seal->snapshot.vid)->parent);
+    if (parent && !parent->sealed) fail("SealVdi relies on a parent that is not sealed");
+    expect_durable(state, "SealVdi", [&](const Write& write) {
+      const bool matters = write.oid.is_data() || write.change->covers.any();
+      return !seal->unflushed && write.oid.vid() == seal->snapshot.vid && matters && !write.member_left;
+    });
+  } else if (const auto* release = command.get_if<cluster::ReleaseVdi>()) {
+    for (const auto& [oid, object] : objects_)
+      if (object.dropped && oid.vid() == release->snapshot.vid)
+        check_children(state, oid.vid(), oid.index(), ~Blocks{}, "ReleaseVdi");
+  } else if (command.is<cluster::MarkClean>()) {
+    on_clean_mark(state, [&](const Write& write) { return write.generation < state.epochs.back().log_index; });
+  } else if (const auto* mark = command.get_if<cluster::MarkRangesClean>()) {
+    on_clean_mark(state, [&](const Write& write) {
+      return write.generation < cluster::current_period(state, mark->pool) &&
+             std::ranges::any_of(mark->ranges, [&](ObjectRange range) { return range.contains(write.oid); });
+    });
+  }
+}
+
+void DurabilityChecker::on_clean_mark(const cluster::State& state, const Filter& is_old) {
+  expect_durable(state, "a clean mark", [&](const Write& write) { return !write.member_stopped && is_old(write); });
+  std::erase_if(volatile_, is_old);
+}
+
+void DurabilityChecker::expect_durable(const cluster::State& state, const char* step, const Filter& relied_on) {
+  for (const Write& write : volatile_) {
+    // The owner has given up what was in flight in an earlier generation, or sends it again.
+    if (write.acknowledged == 0 && write.generation != state.generation(write.oid.vid())) continue;
+    const cluster::Vdi* vdi = relied_on(write) ? state.find(write.oid.vid()) : nullptr;
+    if (!vdi || vdi->deleting || write.generation < vdi->created_index || write.generation > state.generation_of(*vdi))
+      continue;
+    const std::size_t width = vdi->redundancy(write.oid).size();
+    const ActingSet acting = cluster::Placement(state).of(cluster::default_pool).acting(write.oid, width);
+    if (!write.member_stopped && std::ranges::find(acting, write.member) == acting.end()) continue;
+    fail(std::string(step) + " relies on " + (write.of_guest ? "a guest's" : "the owner's") + " write to object " +
+         to_string(write.oid) + " at " + std::to_string(write.offset) + "+" + std::to_string(write.length) +
+         ", which is " + (write.acknowledged == 0 ? "in flight" : "not flushed") + " at " +
+         (write.member_stopped ? "stopped " : "") + "node " + std::to_string(write.member));
+  }
+}
+
+}  // namespace sd::sim::io_path

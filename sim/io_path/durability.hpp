@@ -1,0 +1,102 @@
+// Checks durability when a promise is made, not when the power fails: a missing flush shows in every run.
+//
+// The checker sees every request to a member and every reply. A write is volatile at a member until the member has
+// answered a flush of that VDI which arrived after it had acknowledged the write, or until it has acknowledged an FUA
+// write. These steps must not rely on a write that is volatile at an acting member:
+//
+//   step                                   relies on
+//   an index entry: a piece is complete    the writes to that piece
+//   MoveOn                                 the successor's objects in that range, and their index entries
+//   SealVdi                                all writes of the snapshot, and a sealed parent
+//   trimming or dropping an object of a    the writes and index entries with which its children first covered the
+//   deleted snapshot, ReleaseVdi           blocks that it holds there
+//   removing an emptied object             its index entry
+//   committing a pending write of strips   that write
+//   HandOver                               the guests' writes
+//   MarkClean, MarkRangesClean             all writes of earlier epochs, to those ranges
+//
+// A flush skips members that have stopped. Their volatile writes count against a step until the object has been peered
+// again, except for SealVdi and MarkClean, which promise no more than a guest's flush does.
+//
+// Not checked: whether a member's flush really syncs (replica_checker.hpp), and copies made by recovery.
+#pragma once
+#include <tuple>
+
+#include "core/volume/layer.hpp"
+#include "sim/io_path/cluster.hpp"
+
+namespace sd::sim::io_path {
+
+class DurabilityChecker final : public Observer {
+ public:
+  DurabilityChecker(Context& context, const Cluster& cluster) : context_(context), state_(cluster.state()) {}
+
+ private:
+  // What a version does, at all its members.
+  struct Change {
+    Blocks covers;  // the blocks of its data object that it is the first to cover
+    Blocks stores;  // those that get data
+  };
+  struct Write {
+    NodeId member = 0;
+    Oid oid;
+    Version version;
+    std::uint32_t offset = 0, length = 0;
+    std::uint64_t generation = 0;
+    bool of_guest = false;
+    std::uint64_t acknowledged = 0;  // the last Arrival::number at that time; 0: in flight
+    bool member_stopped = false;
+    bool member_left = false;  // it has stopped, or was removed or sidelined
+    Change* change = nullptr;
+  };
+  // Of one erasure-coded write.
+  struct Rows {
+    std::uint32_t offset = 0, length = 0;
+    std::uint32_t sent = 0;  // a bit for each strip
+  };
+  // Of a data object.
+  struct Object {
+    Blocks written;                 // ever
+    Blocks held;                    // those that certainly hold data
+    std::optional<Blocks> covered;  // by its index entries
+    Pieces missing = ~Pieces{0};    // by the last one
+    bool dropped = false;
+    std::map<Version, Rows> rows;
+  };
+  using Filter = std::function<bool(const Write&)>;
+
+  void on_submitted(const IoRequest& request) override;
+  void on_sent(const Host& from, const Packet& packet) override;
+  void on_arrived(const Host&, const Arrival& arrival) override { arrivals_ = arrival.number; }
+  void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
+  void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
+  void on_committed(const cluster::CommandBody& command) override;
+  void on_stopped(const Host& at, bool power) override;
+  bool is_current(const cluster::State& state, Vid vid);
+  void on_write(const cluster::State& state, NodeId member, const peer::ObjectRequest& request);
+  void on_write_reply(NodeId member, const peer::ObjectRequest& request, Status status);
+  void on_clean_mark(const cluster::State& state, const Filter& is_old);
+  static bool is_entry(const Write& write, Vid vid, std::uint64_t first, std::uint64_t end);
+  void acknowledge(NodeId member, Oid oid, Version up_to);
+  void on_entry(const cluster::State& state, const peer::ObjectRequest& request, Change& change);
+  void doubt(const Write& write);
+  void check_children(const cluster::State& state, Vid hidden, std::uint32_t object, const Blocks& freed,
+                      const char* step);
+  void note_coverage(const cluster::State& state, const peer::ObjectRequest& request, Change& change);
+  Blocks in_parity_only(Oid oid, Redundancy redundancy);
+  void expect_durable(const cluster::State& state, const char* step, const Filter& relied_on);
+  void fail(const std::string& what) { context_.fail(what, Violation::Class::durability); }
+
+  Context& context_;
+  const cluster::State& state_;  // of the whole log
+  std::vector<Write> volatile_;
+  std::set<std::tuple<NodeId, Oid, Version>> sent_;
+  std::map<std::pair<Oid, Version>, Change> changes_;
+  std::map<Oid, Object> objects_;
+  std::map<Vid, std::uint64_t> created_;  // of the latest entry with each number
+  std::set<std::tuple<std::uint64_t, std::uint64_t, std::uint64_t>> moves_;
+  std::map<std::uint64_t, Pieces> trimmed_;  // whole, by object number: their index entries need no copy
+  std::uint64_t arrivals_ = 0;
+};
+
+}  // namespace sd::sim::io_path

@@ -1,0 +1,188 @@
+#include "sim/io_path/faults.hpp"
+
+#include <algorithm>
+
+namespace sd::sim::io_path {
+
+Faults::Faults(Context& context, Cluster& cluster, Guests& guests)
+    : context_(context), cluster_(cluster), guests_(guests), spare_(context.plan.redundancy.parity) {
+  const Plan& plan = context.plan;
+  const auto add = [&](bool planned, const char* name, bool hurts, std::function<bool(Host&)> strike) {
+    if (planned) faults_.push_back({name, hurts, std::move(strike)});
+  };
+  add(plan.kills, "kill", true, [this](Host& at) { return stop(at, false); });
+  add(plan.power, "power loss", true, [this](Host& at) { return stop(at, true); });
+  add(plan.all_power, "loss of all power", false, [this](Host&) { return lose_all_power(), true; });
+  add(plan.cuts, "cut", true, [this](Host& at) { return cut(at); });
+  add(plan.leases, "late lease", false, [this](Host& at) { return end_lease(at); });
+  add(plan.hangups, "hangup", false, [this](Host& at) { return hang_up(at); });
+  add(plan.stalls, "stall", false, [this](Host& at) { return stall(at); });
+  add(plan.lags, "lag", false, [this](Host& at) { return lag(at); });
+  add(plan.drains, "drain", false, [this](Host& at) { return drain(at); });
+  add(plan.sidelines, "sideline", true, [this](Host& at) { return sideline(at); });
+  add(plan.lost_drives, "lost drive", true, [this](Host& at) { return lose_drive(at); });
+  add(plan.damage, "damage", false, [this](Host&) { return damage(); });
+  add(plan.full, "full drives", true, [this](Host& at) { return take_space(at, &StoredMember::set_full); });
+  add(plan.tight, "tight drives", true, [this](Host& at) { return take_space(at, &StoredMember::set_tight); });
+}
+
+// --- Aiming
+
+void Faults::begin_episode() {
+  left_ = faults_.empty() ? 0 : context_.below(4);
+  rarity_ = 2u << context_.below(4);
+  for (auto& [kind, count] : seen_) count /= 2;
+}
+
+void Faults::on_event(const std::string& kind, NodeId at, NodeId other) {
+  if (context_.calm || !context_.one_in(rarity_ * ++seen_[kind])) return;
+  if (context_.one_in(8)) cluster_.network.release_delayed();
+  if (left_ == 0 || aim_) return;
+  const NodeId any = context_.pick(cluster_.hosts).id, owner = guests_.images.front().vdi()->owner;
+  const NodeId victims[] = {at, other, any, owner != 0 ? owner : any};
+  aim_ = {kind, context_.pick(victims)};
+  if (context_.one_in(2)) aim_->steps = context_.below(16);
+}
+
+void Faults::step(bool idle) {
+  if (context_.calm) return aim_.reset();
+  if (idle) on_event("pause", 1, 1);
+  if (aim_ && (idle || aim_->steps-- == 0)) strike(*std::exchange(aim_, {}));
+}
+
+void Faults::strike(const Aim& aim) {
+  const Fault& fault = context_.pick(faults_);
+  Host& at = cluster_.host(aim.node);
+  if (!at.alive()) return;
+  if (cluster_.is_whole()) std::erase_if(hurt_, [&](NodeId id) { return !cluster_.host(id).member.may_lack_copies(); });
+  if (fault.hurts && context_.plan.strict && at.stores() && !hurt_.contains(at.id) && hurt_.size() >= spare_) return;
+  if (!fault.strike(at)) return;
+  context_.trace("fault", [&] { return fault.name + (" at " + at.name()) + ", after " + aim.event; });
+  if (fault.hurts) hurt(at);
+  if (at.alive()) cluster_.settle(at);
+  left_ -= left_ > 0;
+  ++context_.report.faults;
+}
+
+Time Faults::duration() {
+  if (context_.plan.long_absences && !context_.calm && context_.one_in(4)) return seconds(32 + context_.below(8));
+  return context_.one_in(2) ? context_.random.below(seconds(3)) : context_.some_time(seconds(8));
+}
+
+// --- What may be lost
+
+void Faults::hurt(const Host& at) {
+  if (at.stores()) hurt_.insert(at.id);
+}
+
+void Faults::allow_lost_writes(bool all) {
+  for (Image& image : guests_.images) image.on_power_lost(all);
+}
+
+void Faults::on_committed(const cluster::CommandBody& command) {
+  for (const auto& [vid, vdi] : cluster_.state().vdis)
+    spare_ = std::min<std::size_t>(spare_, vdi.redundancy(Oid::data(vid, 0)).parity);
+  if (command.is<cluster::OutwaitAbsent>()) allow_lost_writes(false);
+}
+
+// --- The faults
+
+bool Faults::stop(Host& at, bool power) {
+  cluster_.stop(at, power);
+  hurt(at);
+  if (power && hurt_.size() > spare_) allow_lost_writes(false);
+  context_.after(context_.calm ? 0 : duration(), [&at] { at.start(); });
+  return true;
+}
+
+void Faults::lose_all_power() {
+  for (Host& at : cluster_.hosts)
+    if (at.alive()) stop(at, true);
+  allow_lost_writes(true);
+}
+
+// Messages are lost, or only late.
+bool Faults::cut(Host& at) {
+  if (at.is_cut()) return false;
+  const Time length = duration();
+  at.cut_until = context_.now + length;
+  cluster_.network.hold(at.id, at.cut_until, true);
+  context_.after(length, [this, id = at.id] {
+    if (context_.one_in(2))
+      cluster_.network.drop([&](const Packet& packet) { return packet.to == id || packet.from == id; });
+  });
+  return true;
+}
+
+bool Faults::end_lease(Host& at) {
+  at.leased = false;
+  at.refresh_serving();
+  return true;
+}
+
+bool Faults::hang_up(Host& at) {
+  const std::size_t before = guests_.waiting();
+  for (Image& image : guests_.images) image.hang_up(at);
+  return guests_.waiting() < before;
+}
+
+bool Faults::stall(Host& at) {
+  const Time until = context_.now + context_.some_time(seconds(7));
+  if (context_.one_in(2))
+    at.drives_stall_until = until;
+  else
+    cluster_.network.hold(at.id, until, false);
+  return true;
+}
+
+bool Faults::lag(Host& at) {
+  at.lags_until = context_.now + context_.random.below(seconds(5));
+  return true;
+}
+
+bool Faults::drain(Host& at) {
+  if (!at.stores() || !cluster_.commit(cluster::Drain{at.id, true})) return false;
+  context_.after(duration(), [this, id = at.id] { cluster_.commit(cluster::Drain{id, false}); });
+  return true;
+}
+
+bool Faults::sideline(Host& at) {
+  const NodeId reporter = context_.pick(cluster_.hosts).id;
+  return cluster_.commit(cluster::Sideline{at.id, cluster_.state().epoch(), reporter});
+}
+
+// Only while all other members have everything.
+bool Faults::lose_drive(Host& at) {
+  if (!at.stores() || !cluster_.is_whole() || !hurt_.empty() || !at.member.lose_disk(context_.now, at.state.applied))
+    return false;
+  at.drive_lost_at = at.state.applied;
+  return true;
+}
+
+// Of one bad node. Without absences only of blocks that have other copies, so that no error is excused.
+bool Faults::damage() {
+  Host& at = cluster_.host(1);
+  const bool spares_copies = !context_.plan.has_absences();
+  if (!at.alive() || (spares_copies && (!cluster_.is_idle() || !hurt_.empty()))) return false;
+  std::vector<std::pair<Oid, std::uint32_t>> blocks;
+  for (const Oid oid : at.member.store().objects()) {
+    const auto block =
+        static_cast<std::uint32_t>(context_.pick(guests_.layout()) % limits::object_size / limits::block_size);
+    // A VDI whose index has lost a block never becomes redundant.
+    if (oid.is_data() || spares_copies) blocks.emplace_back(oid, oid.is_data() ? block : 0);
+  }
+  for (std::size_t count = 2 * blocks.size(); count > 0; --count) at.member.damage(context_.random, blocks);
+  return !blocks.empty();
+}
+
+bool Faults::take_space(Host& at, void (StoredMember::*set)(bool)) {
+  if (!at.stores()) return false;
+  (at.member.*set)(true);
+  context_.after(2 * duration(), [this, &at, set] {
+    context_.trace(at.name(), [] { return "has space"; });
+    (at.member.*set)(false);
+  });
+  return true;
+}
+
+}  // namespace sd::sim::io_path

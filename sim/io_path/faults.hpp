@@ -1,0 +1,60 @@
+// The faults of nodes. Most are aimed at an event: a message, a reply to a guest, a proposal or an entry of the log. The
+// rarer its kind has been in the run, the likelier it is hit. So each stage of background work gets its share, and a
+// second fault tends to meet the recovery from the first. Every fault ends by itself.
+#pragma once
+#include "sim/io_path/guests.hpp"
+
+namespace sd::sim::io_path {
+
+class Faults final : public Observer {
+ public:
+  Faults(Context& context, Cluster& cluster, Guests& guests);
+
+  void begin_episode();
+  // May strike. `idle`: time is about to pass.
+  void step(bool idle);
+  void lose_all_power();
+
+ private:
+  struct Fault {
+    const char* name;
+    bool hurts;                         // the node may miss writes
+    std::function<bool(Host&)> strike;  // false: not possible now
+  };
+  struct Aim {
+    std::string event;
+    NodeId node = 0;
+    std::uint32_t steps = 0;  // until it strikes
+  };
+
+  void on_event(const std::string& kind, NodeId at, NodeId other) override;
+  void on_committed(const cluster::CommandBody& command) override;
+  void strike(const Aim& aim);
+  Time duration();
+  void hurt(const Host& at);
+  void allow_lost_writes(bool all);
+
+  bool stop(Host& at, bool power);
+  bool cut(Host& at);
+  bool end_lease(Host& at);
+  bool hang_up(Host& at);
+  bool stall(Host& at);
+  bool lag(Host& at);
+  bool drain(Host& at);
+  bool sideline(Host& at);
+  bool lose_drive(Host& at);
+  bool damage();
+  bool take_space(Host& at, void (StoredMember::*set)(bool));
+
+  Context& context_;
+  Cluster& cluster_;
+  Guests& guests_;
+  std::vector<Fault> faults_;                  // of the plan
+  std::map<std::string, std::uint32_t> seen_;  // events, by kind
+  std::uint32_t left_ = 0, rarity_ = 1;        // of this episode
+  std::optional<Aim> aim_;
+  std::set<NodeId> hurt_;  // members that may lack something, or not have it durably
+  std::size_t spare_;      // the least of any VDI so far
+};
+
+}  // namespace sd::sim::io_path

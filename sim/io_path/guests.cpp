@@ -1,0 +1,148 @@
+#include "sim/io_path/guests.hpp"
+
+#include <algorithm>
+
+namespace sd::sim::io_path {
+
+using limits::block_size;
+using limits::object_size;
+
+static IoRequest request_for(Kind kind, std::uint64_t offset, std::uint64_t length) {
+  IoRequest request;
+  request.kind = kind;
+  request.offset = offset;
+  request.length = length;
+  return request;
+}
+
+Guests::Guests(Context& context, Cluster& cluster) : context_(context), cluster_(cluster) {
+  const Plan& plan = context.plan;
+  // Neighbours, blocks of one row in each erasure code, and both sides of the ends of a chunk and of a piece.
+  std::set<std::uint64_t> blocks{0, 1};
+  for (const std::uint64_t block :
+       {2U, 4U, 8U, 9U, 12U, 15U, 16U, 31U, 32U, 40U, context.below(used_bytes / block_size)})
+    if (context.one_in(2)) blocks.insert(block);
+  if (plan.ends) blocks.insert(limits::blocks_per_object - 1);
+  for (const std::uint64_t object : plan.objects)
+    for (const std::uint64_t block : blocks)
+      for (const std::uint64_t sector : {0U, 1 + context.below(6), 7U})
+        layout_.push_back(object * object_size + block * block_size + sector * limits::sector_size);
+  const auto add_kind = [&](bool planned, Kind kind, std::uint32_t most) {
+    if (planned) kinds_.insert(kinds_.end(), 1 + most / 4 + context.below(most), kind);
+  };
+  add_kind(true, Kind::write, 12);
+  add_kind(true, Kind::read, 12);
+  add_kind(plan.trims || plan.whole_trims, Kind::zero, 8);
+  add_kind(plan.flushes, Kind::flush, 4);
+  add_kind(plan.maps, Kind::map, 2);
+  add_kind(plan.maps, Kind::blocks, 2);
+  add_kind(plan.checks, Kind::check, 1);
+}
+
+void Guests::add(std::string_view name, const Image* origin) {
+  images.emplace_back(context_, cluster_, layout_, *cluster_.state().find(name), origin).follow_log();
+}
+
+void Guests::begin_burst() {
+  left_ = 1 + context_.below(context_.one_in(2) ? 4 : 24);
+  pace_ = 1u << context_.below(5);
+  if (context_.one_in(3)) hot_ = context_.below(layout_.size());
+  gateway_ = context_.one_in(2) ? context_.pick(cluster_.hosts).id : 0;
+}
+
+void Guests::on_event(const std::string& kind, NodeId, NodeId) {
+  if (!context_.calm && left_ == 0 && context_.one_in(4 + 4 * seen_[kind]++)) left_ = 1 + context_.below(4);
+}
+
+void Guests::on_stopped(const Host& at, bool) {
+  for (Image& image : images) image.on_stopped(at);
+}
+
+bool Guests::step(bool idle) {
+  if (context_.calm || left_ == 0 || !context_.one_in(idle ? 1 + pace_ / 8 : pace_)) return false;
+  // Requests that are stuck must not keep all others away.
+  if (waiting() >= context_.plan.depth && (!idle || waiting() >= context_.plan.depth + 6 || !context_.one_in(4)))
+    return false;
+  --left_;
+  const Kind kind = context_.pick(kinds_);
+  const bool any = (kind == Kind::read || kind > Kind::flush) && context_.one_in(2);
+  if (Image* image = some_image([&](const Image& each) { return any || !each.is_snapshot(); })) send_some(*image, kind);
+  return true;
+}
+
+void Guests::choose_range(IoRequest& request) {
+  const Plan& plan = context_.plan;
+  const std::size_t first =
+      context_.one_in(2) ? (hot_ + context_.below(3)) % layout_.size() : context_.below(layout_.size());
+  std::size_t last = std::min(layout_.size() - 1, first + context_.below(context_.one_in(4) ? 12 : 3));
+  const std::uint64_t longest = request.is_trim() && plan.whole_trims ? 2 * object_size : limits::chunk_size;
+  while (layout_[last] - layout_[first] > longest) --last;
+  std::uint64_t unit = context_.one_in(2) ? limits::sector_size : context_.one_in(16) ? limits::chunk_size : block_size;
+  if (request.is_trim() && plan.whole_trims && (!plan.trims || context_.one_in(2)))
+    unit = context_.one_in(3) ? limits::piece_size : object_size;
+  request.offset = layout_[first] / unit * unit;
+  request.length = (layout_[last] / unit + 1) * unit - request.offset;
+}
+
+void Guests::send_some(Image& image, Kind kind) {
+  const Plan& plan = context_.plan;
+  IoRequest request = request_for(kind, 0, 0);
+  request.fua = request.is_change() && plan.fua && context_.one_in(3);
+  request.keep_allocated = kind == Kind::zero && plan.trims && context_.one_in(4);
+  if (kind < Kind::flush) choose_range(request);
+  if (kind > Kind::flush) {
+    const std::uint64_t first = context_.pick(plan.objects);
+    request.offset = first * object_size;
+    request.length = kind == Kind::blocks ? 1 : plan.objects.back() + 1 - first;
+  }
+  send(image, std::move(request), kind == Kind::write && plan.trims && context_.one_in(8));
+}
+
+void Guests::send(Image& image, IoRequest&& request, bool zeros) {
+  Host* at = cluster_.some_host([&](const Host& each) { return each.id == gateway_ && image.is_known_at(each); });
+  if (!at || context_.one_in(4)) at = cluster_.some_host([&](const Host& each) { return image.is_known_at(each); });
+  if (!at) return;
+  request.waits = waits_ && request.kind <= Kind::flush;
+  image.submit(*at, std::move(request), zeros);
+}
+
+void Guests::write_to_each_object() {
+  Image& image = *some_image([](const Image& each) { return !each.is_snapshot(); });
+  for (std::size_t count = context_.plan.objects.size() << context_.below(3); count > 0; --count)
+    send_some(image, Kind::write);
+}
+
+void Guests::read_all() {
+  for (Image& image : images)
+    for (const std::uint64_t object : context_.plan.objects) {
+      if (!image.is_ready()) continue;
+      send(image, request_for(Kind::read, object * object_size, used_bytes));
+      if (context_.plan.ends) send(image, request_for(Kind::read, (object + 1) * object_size - block_size, block_size));
+    }
+}
+
+void Guests::send_to_each_vdi(Kind kind) {
+  for (Image& image : images) {
+    if (!image.is_ready() || (image.is_snapshot() && kind != Kind::check)) continue;
+    if (kind == Kind::flush)
+      send(image, request_for(kind, 0, 0));
+    else
+      for (const std::uint64_t object : context_.plan.objects)
+        send(image, request_for(kind, object * object_size, kind == Kind::zero ? object_size : 1));
+  }
+}
+
+Image* Guests::some_image(const std::function<bool(const Image&)>& wanted) {
+  std::vector<Image*> found;
+  for (Image& image : images)
+    if (image.is_ready() && wanted(image)) found.push_back(&image);
+  return found.empty() ? nullptr : context_.pick(found);
+}
+
+std::size_t Guests::waiting() const {
+  std::size_t sum = 0;
+  for (const Image& image : images) sum += image.waiting();
+  return sum;
+}
+
+}  // namespace sd::sim::io_path

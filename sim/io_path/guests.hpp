@@ -1,0 +1,46 @@
+// The load: bursts of requests through any node, for a few places of each VDI and snapshot, so that requests meet.
+// Rare events start bursts too, so that requests also meet each stage of background work.
+#pragma once
+#include "sim/io_path/image.hpp"
+
+namespace sd::sim::io_path {
+
+class Guests final : public Observer {
+ public:
+  static constexpr std::uint32_t used_bytes = 2 * limits::piece_size;  // at the front of each object
+
+  Guests(Context& context, Cluster& cluster);
+  void add(std::string_view name, const Image* origin);  // see Image
+
+  void begin_burst();
+  // May send a request. `idle`: nothing else can happen now.
+  bool step(bool idle);
+  void write_to_each_object();
+  void read_all();
+  void send_to_each_vdi(Kind kind);  // a flush, or a trim or check of everything
+
+  Image* some_image(const std::function<bool(const Image&)>& wanted);  // that is ready; null if there is none
+  std::size_t waiting() const;
+  const Layout& layout() const { return layout_; }
+
+  std::deque<Image> images;
+
+ private:
+  void on_event(const std::string& kind, NodeId at, NodeId other) override;
+  void on_stopped(const Host& at, bool power) override;
+  void choose_range(IoRequest& request);
+  void send_some(Image& image, Kind kind);
+  void send(Image& image, IoRequest&& request, bool zeros = false);
+
+  Context& context_;
+  Cluster& cluster_;
+  Layout layout_;
+  std::vector<Kind> kinds_;  // to pick from
+  const bool waits_ = !context_.plan.old_level && context_.one_in(2);
+  std::uint32_t left_ = 0, pace_ = 1;          // requests of the burst, and steps between them
+  std::size_t hot_ = 0;                        // in the layout
+  NodeId gateway_ = 0;                         // of most requests of the burst; 0: none
+  std::map<std::string, std::uint32_t> seen_;  // events, by kind
+};
+
+}  // namespace sd::sim::io_path

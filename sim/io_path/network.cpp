@@ -1,0 +1,110 @@
+#include "sim/io_path/network.hpp"
+
+#include <algorithm>
+
+namespace sd::sim::io_path {
+
+static std::string name_of(peer::ObjectRequest::Op op) {
+  constexpr const char* names[] = {"write",         "zero",    "read",     "query",  "flush",     "pull",
+                                   "fetch_info",    "fetch",   "remove",   "repair", "collect",   "lost",
+                                   "settle",        "list",    "exclude",  "space",  "in_flight", "show_receipts",
+                                   "keep_receipts", "unnamed", "set_aside"};
+  return names[static_cast<std::size_t>(op)];
+}
+
+std::string kind_of(const cluster::State& state, const peer::ObjectRequest& request) {
+  std::string kind = name_of(request.op);
+  if (request.op != peer::ObjectRequest::Op::flush)
+    kind += request.blocks ? " blocks" : request.oid.is_data() ? " data" : " index";
+  const cluster::Vdi* vdi = state.find(request.vid);
+  if (request.asker == peer::Asker::collector) return kind + " for collector";
+  if (request.origin != Origin{}) return kind + " for guest";
+  if (vdi && vdi->predecessor != 0) return kind + " of successor";
+  if (vdi && vdi->frozen != 0) return kind + (vdi->hidden ? " of deleted snapshot" : " of snapshot");
+  return kind;
+}
+
+std::string kind_of(const cluster::State& state, const peer::Message& message) {
+  if (const auto* request = std::get_if<peer::ObjectRequest>(&message)) return kind_of(state, *request);
+  if (const auto* forwarded = std::get_if<peer::GatewayRequest>(&message))
+    return "forward " + std::to_string(static_cast<int>(forwarded->op));
+  return "message " + std::to_string(message.index());
+}
+
+std::string describe(const Version& version) {
+  return std::to_string(version.log_index()) + "." + std::to_string(version.round()) + "/" +
+         std::to_string(version.sequence);
+}
+
+std::string describe(const Packet& packet) {
+  std::string text = std::to_string(packet.from) + "->" + std::to_string(packet.to) + " ";
+  if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
+    return text + name_of(request->op) + " " + std::to_string(request->id) + " " + to_string(request->oid) +
+           (request->strip != 0 ? "_" + std::to_string(request->strip) : "") + " " + std::to_string(request->offset) +
+           "+" + std::to_string(request->length) + " " + describe(request->version) + " after " +
+           describe(request->previous) + " in " + std::to_string(request->generation);
+  if (const auto* reply = std::get_if<peer::ObjectReply>(&packet.message))
+    return text + "reply " + std::to_string(reply->id) + " " + std::string(to_string(reply->status)) + " " +
+           describe(reply->version) + (reply->pending.empty() ? "" : " .. " + describe(reply->pending.back())) +
+           (reply->incomplete ? " incomplete" : "") + " in " + std::to_string(reply->generation);
+  if (const auto* asked = std::get_if<peer::GatewayRequest>(&packet.message))
+    return text + "forwarded " + std::to_string(asked->id) + " op " + std::to_string(static_cast<int>(asked->op)) +
+           " origin " + std::to_string(asked->origin);
+  if (const auto* answered = std::get_if<peer::GatewayReply>(&packet.message))
+    return text + "answer " + std::to_string(answered->id) + " " + std::string(to_string(answered->status));
+  if (const auto* scan = std::get_if<peer::ScanRequest>(&packet.message))
+    return text + "scan " + std::to_string(scan->id) + " of VDI " + std::to_string(vid_at(scan->range.begin));
+  if (const auto* scanned = std::get_if<peer::ScanReply>(&packet.message))
+    return text + "scanned " + std::to_string(scanned->id) + (scanned->ended ? "" : " in part") +
+           (scanned->left.empty() ? "" : ", objects are left");
+  return text + "message " + std::to_string(packet.message.index());
+}
+
+void Network::send(Packet&& packet, std::string_view kind) {
+  const Plan& plan = context_.plan;
+  TraceHash picked;
+  picked.fold(salt_);
+  for (const char letter : kind) picked.fold(static_cast<unsigned char>(letter));
+  context_.hash.fold(picked.value());
+  const auto strikes = [&](bool planned, unsigned shift) {
+    return planned && !context_.calm && context_.one_in((picked.value() >> shift) % 8 == 0 ? 3 : 100);
+  };
+  if (strikes(plan.losses, 0)) return context_.trace("net", [&] { return "lost: " + describe(packet); });
+  if (strikes(plan.repeats, 8))
+    packets_.emplace_back(packet).not_before = context_.one_in(3) ? 0 : context_.now + context_.some_time(seconds(10));
+  if (strikes(plan.delays, 16)) packet.not_before = context_.now + context_.some_time(seconds(6));
+  packets_.push_back(std::move(packet));
+}
+
+std::size_t Network::count_ready() {
+  ready_.clear();
+  for (std::size_t i = 0; i < packets_.size(); ++i) {
+    const Packet& packet = packets_[i];
+    if (context_.now >= std::max({packet.not_before, held_[packet.to].incoming, held_[packet.from].outgoing}))
+      ready_.push_back(i);
+  }
+  return ready_.size();
+}
+
+Packet Network::take(std::size_t number) {
+  std::size_t at = ready_[number];
+  if (!context_.plan.reorders)
+    at = *std::ranges::find_if(ready_, [&](std::size_t i) {
+      return packets_[i].from == packets_[at].from && packets_[i].to == packets_[at].to;
+    });
+  Packet packet = std::move(packets_[at]);
+  packets_.erase(packets_.begin() + static_cast<std::ptrdiff_t>(at));
+  return packet;
+}
+
+void Network::hold(NodeId node, Time until, bool outgoing_too) {
+  held_[node].incoming = std::max(held_[node].incoming, until);
+  if (outgoing_too) held_[node].outgoing = std::max(held_[node].outgoing, until);
+}
+
+void Network::release_delayed() {
+  for (Packet& packet : packets_)
+    if (packet.not_before > context_.now && context_.one_in(2)) packet.not_before = 0;
+}
+
+}  // namespace sd::sim::io_path

@@ -1,0 +1,55 @@
+// The messages between nodes. Each reaches the process that it was sent to, or nobody. It may be overtaken, delayed for
+// seconds, lost or repeated. A run picks a few kinds of message to which that happens often.
+#pragma once
+#include <set>
+
+#include "core/cluster/state.hpp"
+#include "core/peer/message.hpp"
+#include "sim/io_path/context.hpp"
+
+namespace sd::sim::io_path {
+
+using ObjectOp = peer::ObjectRequest::Op;
+inline bool is_change(const peer::ObjectRequest& request) {
+  return request.op == ObjectOp::write || request.op == ObjectOp::zero;
+}
+
+struct Packet {
+  NodeId from = 0, to = 0;
+  peer::Message message;
+  Time not_before = 0;
+};
+
+// Such as "write index of successor". `state`: the sender's.
+std::string kind_of(const cluster::State& state, const peer::ObjectRequest& request);
+std::string kind_of(const cluster::State& state, const peer::Message& message);
+std::string describe(const Version& version);
+std::string describe(const Packet& packet);
+
+class Network {
+ public:
+  explicit Network(Context& context) : context_(context) {}
+
+  void send(Packet&& packet, std::string_view kind);
+  // The number of packets that can arrive now. `take` removes one of them, and must follow directly.
+  std::size_t count_ready();
+  Packet take(std::size_t number);
+  bool empty() const { return packets_.empty(); }
+
+  void drop(const std::function<bool(const Packet&)>& lost) { std::erase_if(packets_, lost); }
+  void hold(NodeId node, Time until, bool outgoing_too);
+  void release_delayed();
+
+ private:
+  struct Held {
+    Time incoming = 0, outgoing = 0;  // until then
+  };
+
+  Context& context_;
+  const std::uint64_t salt_ = context_.random.next();  // picks the kinds
+  std::vector<Packet> packets_;
+  std::vector<std::size_t> ready_;
+  std::vector<Held> held_{context_.plan.members + context_.plan.gateways + 1};  // by node
+};
+
+}  // namespace sd::sim::io_path

@@ -1,0 +1,129 @@
+#include "sim/io_path/operator.hpp"
+
+namespace sd::sim::io_path {
+
+Operator::Operator(Context& context, Cluster& cluster, Guests& guests)
+    : context_(context), cluster_(cluster), guests_(guests) {
+  const Plan& plan = context.plan;
+  const std::string name = "v" + std::to_string(context.below(1000));
+  cluster.commit(cluster::CreateVdi{name, (plan.objects.back() + std::uint64_t{1}) * limits::object_size});
+  guests.add(name, nullptr);
+  if (plan.snapshots || plan.deletions) actions_.push_back(&Operator::take_snapshot);
+  if (plan.clones) actions_.push_back(&Operator::clone);
+  if (plan.deletions) actions_.push_back(&Operator::delete_some);
+  if (plan.flattens) actions_.push_back(&Operator::flatten);
+  if (plan.conversions || plan.cancels) actions_.push_back(&Operator::convert);
+  if (plan.handovers) actions_.push_back(&Operator::hand_over);
+  if (plan.locks) actions_.push_back(&Operator::change_lock);
+}
+
+void Operator::begin_episode() {
+  if (actions_.empty()) return;
+  left_ = context_.below(context_.plan.cancels || context_.plan.locks ? 4 : 3);
+  steps_ = 1 + context_.below(60);
+}
+
+void Operator::on_event(const std::string& kind, NodeId, NodeId) {
+  if (left_ > 0 && steps_ == 0 && context_.one_in(8 + 8 * seen_[kind]++)) steps_ = 1 + context_.below(8);
+}
+
+void Operator::step() {
+  if (context_.calm || left_ == 0 || steps_ == 0 || --steps_ > 0) return;
+  --left_;
+  Image& image = *guests_.some_image([](const Image& each) { return !each.is_snapshot(); });
+  (this->*context_.pick(actions_))(image);
+}
+
+bool Operator::order(const char* what, const cluster::Vdi& vdi, cluster::CommandBody&& command) {
+  context_.trace("operator", [&] { return what + (" " + vdi.full_name()) + ", " + to_string(Oid::data(vdi.vid, 0)); });
+  return cluster_.commit(std::move(command));
+}
+
+void Operator::take_snapshot(Image& image) {
+  const cluster::Vdi& vdi = *image.vdi();
+  const std::string tag = "s" + std::to_string(guests_.images.size()), name = vdi.name + "@" + tag;
+  if (cluster_.state().snapshots().size() < 4 && order("snapshots", vdi, cluster::SnapshotVdi{vdi.disk(), tag}))
+    guests_.add(name, &image);
+}
+
+// Names are used again, and with them the numbers of deleted VDIs.
+void Operator::clone(Image& image) {
+  const Image* source = guests_.some_image(&Image::is_snapshot);
+  if (!source) return take_snapshot(image);
+  const std::string name = "clone" + std::to_string(context_.below(2));
+  if (order("clones", *source->vdi(), cluster::CloneVdi{source->vdi()->disk(), name})) guests_.add(name, source);
+}
+
+void Operator::delete_some(Image& image) {
+  const Image* doomed = guests_.some_image([&](const Image& each) { return &each != &guests_.images.front(); });
+  if (!doomed) return take_snapshot(image);
+  order("deletes", *doomed->vdi(), cluster::DeleteVdi{doomed->vdi()->disk()});
+}
+
+// One step, as the server of `dog vdi flatten` takes it.
+void Operator::flatten(Image& image) {
+  if (image.vdi()->parent == 0) return take_snapshot(image);
+  Host* at = cluster_.some_host([&](const Host& each) { return each.serving && image.is_known_at(each); });
+  const cluster::Vdi* vdi = at ? at->state.known(image.vdi()->known_as) : nullptr;
+  if (!vdi || vdi->parent == 0 || vdi->successor != 0 || vdi->inherited == 0) return;
+  const std::uint64_t end = vdi->inherited / limits::object_size;
+  IoRequest request;
+  request.kind = Kind::adopt;
+  request.vid = vdi->vid;
+  request.created_index = vdi->known_as;
+  request.length = context_.one_in(3) ? 1 : end;
+  request.offset = (end - request.length) * limits::object_size;
+  request.fua = true;
+  const cluster::UnshareVdi unshare{vdi->disk(), vdi->inherited, request.offset};
+  context_.trace("operator", [&] { return "flattens " + vdi->name + " from " + std::to_string(unshare.to); });
+  cluster_.submit(*at, std::move(request), [this, at, unshare](const IoDone& done) {
+    if (done.status == Status::ok) cluster_.propose(at->state, unshare);
+  });
+}
+
+void Operator::convert(Image& image) {
+  const Plan& plan = context_.plan;
+  const cluster::Vdi& vdi = *image.vdi();
+  if (vdi.successor != 0) {
+    if (plan.cancels) order("cancels the conversion of", vdi, cluster::AlterVdi{vdi.disk(), 0, 0, {}, true});
+    return;
+  }
+  const bool coded = context_.one_in(3);
+  const bool single = plan.single && context_.one_in(2);
+  const Redundancy wanted = draw_redundancy(context_.random, coded, single, plan.members);
+  order("converts", vdi, cluster::AlterVdi{vdi.disk(), wanted.size(), wanted.policy()});
+}
+
+void Operator::hand_over(Image& image) {
+  const cluster::Vdi& vdi = *(context_.one_in(2) ? &image : guests_.some_image(&Image::is_ready))->vdi();
+  if (vdi.owner == 0 || !cluster_.host(vdi.owner).alive()) return;
+  Host& owner = cluster_.host(vdi.owner);
+  const Host& to = context_.pick(cluster_.hosts);
+  context_.trace("operator", [&] { return "moves " + vdi.full_name() + " to " + to.name(); });
+  owner.gateway->hand_over(context_.now, vdi.vid, to.id, seconds(1), owner.fx);
+  cluster_.settle(owner);
+}
+
+void Operator::change_lock(Image& image) {
+  const cluster::Vdi& vdi = *image.vdi();
+  if (vdi.lock.held()) {
+    order("unlocks", vdi, cluster::UnlockDisk{vdi.vid, vdi.known_as, vdi.lock.index});
+    if (context_.one_in(2)) return;
+  }
+  const Host& at = context_.pick(cluster_.hosts);
+  order("locks", vdi,
+        cluster::LockDisk{vdi.vid, vdi.known_as, {at.id, at.incarnation, 1 + cluster_.state().applied, 0}});
+}
+
+void Operator::unlock_all() {
+  for (const Image& image : guests_.images)
+    if (const cluster::Vdi* vdi = image.vdi(); vdi && vdi->lock.held())
+      order("unlocks", *vdi, cluster::UnlockDisk{vdi->vid, vdi->known_as, vdi->lock.index});
+}
+
+void Operator::delete_all_but_first() {
+  for (std::size_t i = guests_.images.size() - 1; i > 0; --i)
+    if (const cluster::Vdi* vdi = guests_.images[i].vdi()) order("deletes", *vdi, cluster::DeleteVdi{vdi->disk()});
+}
+
+}  // namespace sd::sim::io_path

@@ -1,0 +1,41 @@
+// Starts the background work that the plan names. The cluster may refuse any of it.
+#pragma once
+#include "sim/io_path/guests.hpp"
+
+namespace sd::sim::io_path {
+
+class Operator final : public Observer {
+ public:
+  // Creates the first VDI.
+  Operator(Context& context, Cluster& cluster, Guests& guests);
+
+  // One action follows soon, and perhaps another at a stage of its work.
+  void begin_episode();
+  void step();
+  bool needs_snapshots() const { return context_.plan.deletions || context_.plan.clones || context_.plan.flattens; }
+  void take_snapshot(Image& image);
+  void unlock_all();
+  void delete_all_but_first();
+
+ private:
+  using Action = void (Operator::*)(Image&);
+
+  void on_event(const std::string& kind, NodeId at, NodeId other) override;
+  bool order(const char* what, const cluster::Vdi& vdi, cluster::CommandBody&& command);
+  void clone(Image& image);
+  void delete_some(Image& image);
+  void flatten(Image& image);
+  void convert(Image& image);
+  void hand_over(Image& image);
+  void change_lock(Image& image);
+
+  Context& context_;
+  Cluster& cluster_;
+  Guests& guests_;
+  std::vector<Action> actions_;
+  std::uint32_t left_ = 0;                     // actions of this episode
+  std::uint32_t steps_ = 0;                    // until the next one; 0: it waits for an event
+  std::map<std::string, std::uint32_t> seen_;  // events, by kind
+};
+
+}  // namespace sd::sim::io_path

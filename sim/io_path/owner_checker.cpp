@@ -1,0 +1,71 @@
+#include "sim/io_path/owner_checker.hpp"
+
+#include <algorithm>
+
+#include "core/cluster/min_copies.hpp"
+
+namespace sd::sim::io_path {
+
+void OwnerChecker::on_sent(const Host& from, const Packet& packet) {
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  if (!request) return;
+  if (request->asker == peer::Asker::collector && request->op == ObjectOp::collect) check_collection(from, *request);
+  if (request->asker == peer::Asker::owner && is_change(*request)) check_write(from, packet.to, *request);
+}
+
+void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRequest& request) {
+  const auto fail = [&](const std::string& what) {
+    context_.fail(what + ": " + describe(Packet{from.id, to, request}));
+  };
+  const auto [at, is_new] = writes_.try_emplace({request.oid, request.version});
+  Write& write = at->second;
+  if (is_new) write.origin = request.origin;
+  write.sent_to.insert(to);
+  const std::pair range{request.offset, request.length};
+  if (write.ranges.try_emplace(request.strip, range).first->second != range || write.origin != request.origin)
+    fail("two writes have one version");
+  const cluster::Vdi* vdi = from.state.find(request.vid);
+  if (!is_new || request.origin == Origin{} || !vdi) return;
+  write.minimum = cluster::min_replicas(from.state, *vdi);
+  if (vdi->sealed && !vdi->unflushed) fail("a guest writes to a sealed snapshot");
+  for (const Host& other : cluster_.hosts)
+    if (from.serving && other.alive() && &other != &from && other.gateway->serves(vdi->vid) &&
+        other.state.find(vdi->vid)->created_index == vdi->created_index)
+      fail(other.name() + " serves the VDI too");
+  for (const auto& [key, earlier] : writes_)
+    if (earlier.origin == write.origin && key.first.index() == request.oid.index() && request.op == ObjectOp::write &&
+        !earlier.may_be_lost && earlier.taken_by == earlier.sent_to)
+      fail("version " + describe(key.second) + " of " + to_string(key.first) + " is applied again");
+}
+
+void OwnerChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  if (!is_change(arrival.request) || reply.status != Status::ok) return;
+  Write& write = writes_[{arrival.request.oid, arrival.request.version}];
+  write.taken_by.insert(at.id);
+  if (write.sent_to.size() < write.minimum) context_.fail("a write has fewer replicas than the minimum");
+}
+
+void OwnerChecker::on_stopped(const Host&, bool power) {
+  for (auto& [key, write] : writes_) write.may_be_lost = write.may_be_lost || power;
+}
+
+// Only a copy that belongs elsewhere is judged here. If a collector takes a needed object for an orphan, reads show it.
+void OwnerChecker::check_collection(const Host& from, const peer::ObjectRequest& request) {
+  const cluster::Vdi* vdi = cluster_.state().find(request.vid);
+  if (!vdi || !from.state.find(request.vid)) return;
+  if (!cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
+    context_.fail("a collector removes a copy while its recovery is in progress");
+  if (vdi->deleting || vdi->hidden || vdi->predecessor != 0 || vdi->successor != 0) return;
+  if (request.version.log_index() < vdi->created_index) return;  // of an earlier VDI with this number
+  const std::size_t wanted = vdi->redundancy(request.oid).size();
+  const ActingSet acting = from.placement.of(cluster::default_pool).acting(request.oid, wanted);
+  if (request.oid.is_data() || std::ranges::count(acting, from.id) > 0) return;
+  const auto may_hold = [&](NodeId id) {
+    const Host& at = cluster_.host(id);
+    return !at.alive() || at.member.store().missing_since() || at.member.store().holds(request.oid);
+  };
+  if (acting.size() < wanted || !std::ranges::all_of(acting, may_hold))
+    context_.fail("a collector removes its copy of " + to_string(request.oid) + " before all acting members have one");
+}
+
+}  // namespace sd::sim::io_path

@@ -1,0 +1,35 @@
+// Checks what owners and collectors send, so that no further fault is needed to show a mistake:
+// - One node at a time serves a VDI.
+// - A version names one write. It goes to no fewer replicas than the minimum, and a guest's never to a sealed snapshot.
+// - A guest's write that all its replicas have taken is not applied again, unless they may have lost it.
+// - A collector removes a misplaced copy only in a clean range, whose acting replicas have one.
+#pragma once
+#include "sim/io_path/cluster.hpp"
+
+namespace sd::sim::io_path {
+
+class OwnerChecker final : public Observer {
+ public:
+  OwnerChecker(Context& context, Cluster& cluster) : context_(context), cluster_(cluster) {}
+
+ private:
+  struct Write {
+    Origin origin;
+    std::map<std::uint8_t, std::pair<std::uint32_t, std::uint32_t>> ranges;  // by strip
+    std::set<NodeId> sent_to, taken_by;
+    std::size_t minimum = 0;
+    bool may_be_lost = false;
+  };
+
+  void on_sent(const Host& from, const Packet& packet) override;
+  void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
+  void on_stopped(const Host& at, bool power) override;
+  void check_write(const Host& from, NodeId to, const peer::ObjectRequest& request);
+  void check_collection(const Host& from, const peer::ObjectRequest& request);
+
+  Context& context_;
+  Cluster& cluster_;
+  std::map<std::pair<Oid, Version>, Write> writes_;
+};
+
+}  // namespace sd::sim::io_path

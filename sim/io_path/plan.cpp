@@ -1,0 +1,156 @@
+#include "sim/io_path/plan.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace sd::sim::io_path {
+namespace planning {
+
+enum class Group : std::uint8_t { other, work, fault };
+
+struct Switch {
+  std::string_view name;
+  bool Plan::* field;
+  Group group;
+  std::uint32_t weight;  // within its group; in Group::other, the percentage of seeds
+};
+
+constexpr Switch switches[] = {
+    {"coded", &Plan::coded, Group::other, 35},
+    {"extents", &Plan::extents, Group::other, 1},
+    {"cache", &Plan::cache, Group::other, 25},
+    {"min_copies", &Plan::min_copies, Group::other, 10},
+    {"single", &Plan::single, Group::other, 8},
+    {"drives", &Plan::drives, Group::other, 15},
+    {"old_level", &Plan::old_level, Group::other, 10},
+    {"small_limits", &Plan::small_limits, Group::other, 30},
+    {"short_memory", &Plan::short_memory, Group::other, 25},
+    {"flushes", &Plan::flushes, Group::other, 60},
+    {"fua", &Plan::fua, Group::other, 35},
+    {"trims", &Plan::trims, Group::other, 50},
+    {"maps", &Plan::maps, Group::other, 20},
+    {"checks", &Plan::checks, Group::other, 15},
+    {"whole_trims", &Plan::whole_trims, Group::other, 35},
+    {"ends", &Plan::ends, Group::other, 2},
+    {"far", &Plan::far, Group::other, 5},
+    {"cleanup", &Plan::cleanup, Group::other, 25},
+    {"reorders", &Plan::reorders, Group::other, 75},
+    {"losses", &Plan::losses, Group::other, 25},
+    {"repeats", &Plan::repeats, Group::other, 30},
+    {"delays", &Plan::delays, Group::other, 50},
+    {"expels", &Plan::expels, Group::other, 25},
+    {"long_absences", &Plan::long_absences, Group::other, 10},
+    {"strict", &Plan::strict, Group::other, 30},
+    {"snapshots", &Plan::snapshots, Group::work, 4},
+    {"deletions", &Plan::deletions, Group::work, 6},
+    {"clones", &Plan::clones, Group::work, 2},
+    {"flattens", &Plan::flattens, Group::work, 2},
+    {"conversions", &Plan::conversions, Group::work, 3},
+    {"cancels", &Plan::cancels, Group::work, 2},
+    {"handovers", &Plan::handovers, Group::work, 3},
+    {"locks", &Plan::locks, Group::work, 2},
+    {"kills", &Plan::kills, Group::fault, 5},
+    {"power", &Plan::power, Group::fault, 6},
+    {"all_power", &Plan::all_power, Group::fault, 4},
+    {"cuts", &Plan::cuts, Group::fault, 6},
+    {"leases", &Plan::leases, Group::fault, 1},
+    {"hangups", &Plan::hangups, Group::fault, 2},
+    {"stalls", &Plan::stalls, Group::fault, 3},
+    {"lags", &Plan::lags, Group::fault, 3},
+    {"drains", &Plan::drains, Group::fault, 3},
+    {"sidelines", &Plan::sidelines, Group::fault, 2},
+    {"lost_drives", &Plan::lost_drives, Group::fault, 2},
+    {"damage", &Plan::damage, Group::fault, 2},
+    {"full", &Plan::full, Group::fault, 2},
+    {"tight", &Plan::tight, Group::fault, 2},
+};
+
+// An old level lacks these features. Jobs cannot finish on a block without a good copy.
+constexpr std::pair<std::string_view, std::string_view> conflicts[] = {
+    {"old_level", "tight"},     {"old_level", "flattens"},   {"old_level", "handovers"},     {"old_level", "cancels"},
+    {"old_level", "sidelines"}, {"old_level", "min_copies"}, {"old_level", "long_absences"}, {"old_level", "cleanup"},
+    {"damage", "single"},       {"damage", "conversions"},   {"damage", "cancels"},          {"damage", "flattens"},
+    {"damage", "deletions"},    {"damage", "cleanup"},       {"single", "lost_drives"}};
+
+std::string word_of(std::string_view name, bool on) { return std::string(name) + (on ? "=1" : "=0"); }
+bool has(const Words& words, std::string_view name, bool on) {
+  return std::ranges::count(words, word_of(name, on)) > 0;
+}
+bool& field_of(Plan& plan, std::string_view name) {
+  return plan.*std::ranges::find(switches, name, &Switch::name)->field;
+}
+
+void turn_on(Plan& plan, Random& random, Group group, std::uint64_t count) {
+  std::vector<bool Plan::*> lots;
+  for (const Switch& each : switches)
+    if (each.group == group) lots.insert(lots.end(), each.weight, each.field);
+  for (; count > 0; --count) plan.*lots[random.below(lots.size())] = true;
+}
+
+void draw_switches(Plan& plan, Random& random, const Words& words) {
+  for (const Switch& each : switches)
+    if (each.group == Group::other) plan.*each.field = random.below(100) < each.weight;
+  turn_on(plan, random, Group::work, random.below(3));
+  turn_on(plan, random, Group::fault, std::array{1U, 1U, 2U, 2U, 2U, 3U, 3U, 6U}[random.below(8)]);
+  for (const Switch& each : switches)
+    plan.*each.field = has(words, each.name, true) || (plan.*each.field && !has(words, each.name, false));
+  for (const auto& [one, other] : conflicts)
+    if (field_of(plan, one) && field_of(plan, other)) field_of(plan, has(words, other, true) ? one : other) = false;
+}
+
+}  // namespace planning
+
+std::string check_words(const Words& words) {
+  using namespace planning;
+  for (const std::string& word : words) {
+    const auto* named = std::ranges::find_if(switches, [&](const Switch& each) {
+      return word == word_of(each.name, false) || word == word_of(each.name, true);
+    });
+    if (named == std::end(switches)) return "not understood: " + word;
+  }
+  for (const auto& [one, other] : conflicts)
+    if (has(words, one, true) && has(words, other, true))
+      return word_of(one, true) + " conflicts with " + word_of(other, true);
+  return {};
+}
+
+Redundancy draw_redundancy(Random& random, bool coded, bool single, std::uint32_t members) {
+  constexpr Redundancy codes[] = {{2, 1}, {2, 1}, {2, 1}, {2, 2}, {2, 2}, {4, 2}, {3, 1}, {3, 2}};
+  if (!coded) return Redundancy::copies(single ? 1 : random.below(2) == 0 ? 2 : 3);
+  const Redundancy code = codes[random.below(std::size(codes))];
+  return code.size() <= members ? code : codes[0];
+}
+
+Plan draw_plan(Random& random, const Words& words) {
+  const auto below = [&](std::uint32_t bound) { return static_cast<std::uint32_t>(random.below(bound)); };
+  Plan plan;
+  planning::draw_switches(plan, random, words);
+  const Level old = below(2) == 0 ? first_level : listing_level;
+  if (plan.old_level) plan.level = old;
+  plan.redundancy = draw_redundancy(random, plan.coded, plan.single, UINT32_MAX);
+  plan.members = std::max(3U, plan.redundancy.size() + std::max(below(3), plan.drains ? 1U : 0U));
+  plan.gateways = below(2);
+  plan.objects = {0, 1, 2};
+  plan.objects.resize(1 + below(3));
+  if (plan.far) plan.objects.push_back(1024);
+  plan.episodes = 3 + below(8);
+  plan.depth = std::array{1U, 3U, 6U, 12U}[below(4)];
+  return plan;
+}
+
+std::vector<std::pair<std::string, bool>> switches_of(const Plan& plan) {
+  std::vector<std::pair<std::string, bool>> all;
+  for (const planning::Switch& each : planning::switches) all.emplace_back(each.name, plan.*each.field);
+  return all;
+}
+
+std::string to_text(const Plan& plan) {
+  std::string text = std::to_string(plan.members) + "+" + std::to_string(plan.gateways) + " nodes at level " +
+                     std::to_string(plan.level) + ", " + std::to_string(plan.redundancy.data) + ":" +
+                     std::to_string(plan.redundancy.parity) + ", " + std::to_string(plan.objects.size()) + " objects:";
+  for (const planning::Switch& each : planning::switches)
+    if (plan.*each.field) text += " " + planning::word_of(each.name, true);
+  return text;
+}
+
+}  // namespace sd::sim::io_path

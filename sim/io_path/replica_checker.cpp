@@ -1,0 +1,87 @@
+#include "sim/io_path/replica_checker.hpp"
+
+#include <algorithm>
+
+namespace sd::sim::io_path {
+
+static bool may_lower_version(const peer::ObjectRequest& request) {
+  const ObjectOp op = request.op;
+  return op == ObjectOp::pull || op == ObjectOp::remove || op == ObjectOp::collect || op == ObjectOp::exclude ||
+         op == ObjectOp::set_aside || request.drop || (is_change(request) && request.previous == Version{});
+}
+
+void ReplicaChecker::fail(const Host& at, const Arrival& arrival, const std::string& what) {
+  context_.fail(at.name() + " " + what + ": " + describe(Packet{arrival.from, at.id, arrival.request}));
+}
+
+void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
+  arrivals_ = arrival.number;
+  if (at.member.store().missing_since())
+    for (auto& [oid, copy] : copies_[at.id]) copy = {{}, {}, false, arrivals_, copy.replacing};
+  if (!may_lower_version(arrival.request)) return;
+  Copy& copy = copies_[at.id][arrival.request.oid];
+  copy = {{}, {}, false, arrivals_, copy.replacing + 1};
+}
+
+void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const peer::ObjectRequest& request = arrival.request;
+  Copy& copy = copies_[at.id][request.oid];
+  if (may_lower_version(request) && copy.replacing > 0) --copy.replacing;
+  if (reply.status != Status::ok) return;
+  check_fences(at, arrival, reply);
+  if (request.op == ObjectOp::flush) return note_flush(at, arrival.number);
+  if (copy.replacing > 0 || arrival.number < copy.voided || at.member.store().missing_since()) return;
+  if (is_change(request) || request.op == ObjectOp::pull) copy.acknowledged[arrivals_] = request.version;
+  if (is_change(request) && request.fua) copy.durable = std::max(copy.durable, request.version);
+  if (request.op == ObjectOp::exclude) {
+    copy.excluded = true;
+    copy.voided = arrivals_ + 1;
+  }
+  if (request.op == ObjectOp::query && !request.blocks) check_query(at, arrival, reply);
+}
+
+void ReplicaChecker::check_fences(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const peer::ObjectRequest& request = arrival.request;
+  if (arrival.superseded) fail(at, arrival, "serves a superseded generation");
+  Fence& fence = fences_[at.id][request.oid];
+  if (request.op == ObjectOp::query && request.version.generation > fence.generation && !reply.incomplete)
+    fence = {request.version.generation, reply.newest()};
+  if (request.op == ObjectOp::collect && request.previous.generation > fence.generation)
+    fence = {request.previous.generation, {}};
+  if (is_change(request) && request.version.generation < fence.generation && request.version > fence.reported)
+    fail(at, arrival, "takes a write that a later round has fenced");
+}
+
+void ReplicaChecker::check_query(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const Copy& copy = copies_[at.id][arrival.request.oid];
+  const cluster::Vdi* vdi = at.state.find(reply.vid);
+  Version least = copy.durable;
+  for (const auto& [when, version] : copy.acknowledged)
+    if (when < arrival.number) least = std::max(least, version);
+  if (vdi && least.log_index() >= vdi->created_index && reply.newest() < least)
+    fail(at, arrival, "has lost version " + describe(least));
+  if (copy.excluded && !reply.incomplete) fail(at, arrival, "has forgotten its exclusion");
+}
+
+void ReplicaChecker::note_flush(const Host& at, std::uint64_t arrived) {
+  for (auto& [oid, copy] : copies_[at.id])
+    for (const auto& [when, version] : copy.acknowledged)
+      if (when < arrived) copy.durable = std::max(copy.durable, version);
+}
+
+void ReplicaChecker::on_sent(const Host& from, const Packet& packet) {
+  if (const auto* request = std::get_if<peer::DigestRequest>(&packet.message))
+    surveys_.try_emplace({from.id, request->id}, arrivals_);
+  if (const auto* reply = std::get_if<peer::DigestReply>(&packet.message))
+    note_flush(from, surveys_[{packet.to, reply->id}]);
+}
+
+void ReplicaChecker::on_stopped(const Host& at, bool power) {
+  fences_.erase(at.id);
+  for (auto& [oid, copy] : copies_[at.id]) {
+    copy.replacing = 0;
+    if (power) copy.acknowledged.clear();
+  }
+}
+
+}  // namespace sd::sim::io_path

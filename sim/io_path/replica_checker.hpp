@@ -1,0 +1,44 @@
+// Checks each reply of a replica against what that replica has promised before:
+// - It refuses a generation that it knows to be superseded.
+// - After a query or a removal, no write of an earlier round changes the object.
+// - It keeps the versions that it has acknowledged. Those before a flush, FUA write or digest survive a power loss.
+// - A copy that it has excluded stays incomplete until it is replaced.
+#pragma once
+#include "sim/io_path/cluster.hpp"
+
+namespace sd::sim::io_path {
+
+class ReplicaChecker final : public Observer {
+ public:
+  explicit ReplicaChecker(Context& context) : context_(context) {}
+
+ private:
+  struct Copy {
+    std::map<std::uint64_t, Version> acknowledged;  // by the last Arrival::number at that time
+    Version durable;
+    bool excluded = false;
+    std::uint64_t voided = 0;     // Arrival::number: earlier requests promise nothing
+    std::uint32_t replacing = 0;  // requests in flight that may lower the version
+  };
+  struct Fence {
+    std::uint64_t generation = 0;  // Version::generation
+    Version reported;
+  };
+
+  void on_arrived(const Host& at, const Arrival& arrival) override;
+  void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
+  void on_sent(const Host& from, const Packet& packet) override;
+  void on_stopped(const Host& at, bool power) override;
+  void check_fences(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply);
+  void check_query(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply);
+  void note_flush(const Host& at, std::uint64_t arrived);
+  void fail(const Host& at, const Arrival& arrival, const std::string& what);
+
+  Context& context_;
+  std::map<NodeId, std::map<Oid, Copy>> copies_;
+  std::map<NodeId, std::map<Oid, Fence>> fences_;
+  std::uint64_t arrivals_ = 0;
+  std::map<std::pair<NodeId, std::uint64_t>, std::uint64_t> surveys_;  // by leader and id: `arrivals_` at the start
+};
+
+}  // namespace sd::sim::io_path

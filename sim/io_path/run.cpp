@@ -1,0 +1,217 @@
+#include "sim/io_path/run.hpp"
+
+#include <algorithm>
+
+#include "sim/io_path/copies.hpp"
+#include "sim/io_path/durability.hpp"
+#include "sim/io_path/faults.hpp"
+#include "sim/io_path/leader.hpp"
+#include "sim/io_path/operator.hpp"
+#include "sim/io_path/owner_checker.hpp"
+#include "sim/io_path/replica_checker.hpp"
+
+namespace sd::sim::io_path {
+namespace running {
+
+class Run {
+ public:
+  Run(std::uint64_t seed, const Words& words, TraceSink* sink) : context_(seed, words, sink) {
+    for (Observer* observer :
+         std::initializer_list<Observer*>{&owners_, &replicas_, &durability_, &copies_, &guests_, &operator_, &faults_})
+      cluster_.observe(*observer);
+  }
+
+  Report run(bool remember_hashes) {
+    if (remember_hashes) context_.hash.remember();
+    context_.trace("plan", [&] { return to_text(context_.plan); });
+    prepare();
+    for (std::uint32_t i = 0; i < context_.plan.episodes && !context_.violation; ++i) run_episode();
+    if (verify() && context_.plan.cleanup) clean_up();
+    return report();
+  }
+
+ private:
+  // True if time has passed.
+  bool step() {
+    copies_.step();
+    faults_.step(false);
+    operator_.step();
+    const bool busy = guests_.step(false) || cluster_.advance() || guests_.step(true);
+    // Timers also fire while messages are in flight.
+    const bool ticks = !busy || context_.one_in(context_.calm ? 500 : steps_per_tick_);
+    if (!busy) faults_.step(true);
+    if (ticks) pass(busy ? context_.some_time(milliseconds(200)) : milliseconds(40 + context_.below(160)));
+    for (Image& image : guests_.images) image.follow_log();
+    context_.hash.fold(context_.now);
+    context_.hash.end_step({.at = context_.now, .input = busy ? "event" : "tick"});
+    return !busy;
+  }
+
+  void pass(Time time) {
+    context_.now += time;
+    auto& timers = context_.timers;
+    while (!timers.empty() && timers.begin()->first <= context_.now) timers.extract(timers.begin()).mapped()();
+    leader_.tick();
+    cluster_.tick();
+  }
+
+  // Runs without new faults until `obstacle` returns nothing. False if the run has failed.
+  bool await(const std::function<std::string()>& obstacle, Violation::Class kind = Violation::Class::liveness) {
+    context_.calm = true;
+    const Time limit = (context_.timers.empty() ? context_.now : context_.timers.rbegin()->first) + seconds(100);
+    while (!context_.violation) {
+      if (!step() && context_.now <= limit) continue;
+      const std::string what = obstacle();
+      if (what.empty()) break;
+      if (context_.now > limit)
+        context_.fail("long after the last fault, " + what + " (" + cluster_.last_notice() + ")", kind);
+    }
+    return !context_.violation;
+  }
+
+  std::string unfinished() const {
+    if (guests_.waiting() > 0) return "a guest waits";
+    if (!context_.timers.empty() || !cluster_.is_whole()) return "recovery has not ended";
+    if (!cluster_.state().unsealed().empty() || !cluster_.state().unflushed().empty())
+      return "a snapshot is not durable";
+    return cluster_.state().converting().empty() ? "" : "a conversion has not ended";
+  }
+
+  bool finish() {
+    return await([&] { return unfinished(); });
+  }
+
+  // Waits until all is done and stays so, because some work is retried after a pause. Then compares the copies.
+  bool rest() {
+    const auto works = [](const Host& at) {
+      return at.member.busy() ||
+             (at.state.hidden().empty() ? at.gateway->next_deadline() != never : !at.gateway->reclaimed());
+    };
+    unsigned quiet = 0;
+    const bool rests = await([&] {
+      std::string what = unfinished();
+      if (what.empty() && (!cluster_.is_idle() || std::ranges::any_of(cluster_.hosts, works)))
+        what = "a node still works";
+      quiet = what.empty() ? quiet + 1 : 0;
+      return what.empty() && quiet < 4 ? "work begins again and again" : what;
+    });
+    if (rests) copies_.compare_all(!context_.plan.damage);
+    return !context_.violation;
+  }
+
+  void prepare() {
+    const bool layered = operator_.needs_snapshots() || (context_.plan.snapshots && context_.one_in(2));
+    for (std::uint32_t layers = layered ? 1 + context_.below(3) : 0; finish() && layers > 0; --layers) {
+      guests_.write_to_each_object();
+      if (finish()) operator_.take_snapshot(guests_.images.front());
+    }
+    if (context_.violation || context_.one_in(2)) return;
+    guests_.write_to_each_object();
+    finish();
+  }
+
+  void run_episode() {
+    context_.calm = false;
+    guests_.begin_burst();
+    operator_.begin_episode();
+    faults_.begin_episode();
+    steps_per_tick_ = 16u << context_.below(5);
+    const Time end =
+        context_.now + milliseconds(200) + context_.some_time(seconds(context_.plan.long_absences ? 40 : 10));
+    while (context_.now < end && !context_.violation) step();
+    if (context_.one_in(8)) rest();
+  }
+
+  bool read_all() {
+    guests_.read_all();
+    return finish();
+  }
+
+  // A check repairs all damage that has good copies.
+  bool repair() {
+    if (!context_.plan.damage || context_.plan.has_absences()) return true;
+    guests_.send_to_each_vdi(Kind::check);
+    if (!rest()) return false;
+    copies_.compare_all(true);
+    return !context_.violation;
+  }
+
+  // Reads repair, and waiting syncs. So half of the runs lose their power first.
+  bool verify() {
+    operator_.unlock_all();
+    if (context_.one_in(2)) {
+      if (!rest() || !repair() || !read_all()) return false;
+      guests_.send_to_each_vdi(Kind::flush);
+      finish();
+    }
+    if (context_.violation) return false;
+    context_.calm = true;
+    faults_.lose_all_power();
+    return rest() && read_all();
+  }
+
+  void clean_up() {
+    if (!await([&] { return copies_.find_garbage(false); }, Violation::Class::leak)) return;
+    operator_.delete_all_but_first();
+    if (!rest() || !read_all()) return;
+    guests_.send_to_each_vdi(Kind::zero);
+    if (!await([&] { return cluster_.state().hidden().empty() ? unfinished() : "a deleted snapshot stays"; },
+               Violation::Class::leak))
+      return;
+    // An empty object that has shared pieces is looked at again only after a further trim.
+    guests_.send_to_each_vdi(Kind::zero);
+    if (finish() && await([&] { return copies_.find_garbage(true); }, Violation::Class::leak)) read_all();
+  }
+
+  Report report() {
+    Report report = context_.report;
+    if (const auto& violation = context_.violation) {
+      constexpr Outcome outcomes[] = {Outcome::safety, Outcome::durability, Outcome::liveness, Outcome::leak};
+      report.outcome = outcomes[static_cast<std::size_t>(violation->kind)];
+      report.what = violation->what;
+    }
+    report.hash = context_.hash.value();
+    report.steps = context_.hash.steps();
+    report.hashes = context_.hash.after_step();
+    report.simulated = context_.now;
+    for (const Image& image : guests_.images) {
+      report.checked_sectors += image.model().checked_sectors();
+      report.inconclusive += image.model().inconclusive();
+    }
+#ifdef SD_SIM_BUGS
+    report.probes = probes_reached;
+#endif
+    return report;
+  }
+
+  Context context_;
+  Cluster cluster_{context_};
+  Leader leader_{context_, cluster_};
+  Guests guests_{context_, cluster_};
+  Operator operator_{context_, cluster_, guests_};
+  Faults faults_{context_, cluster_, guests_};
+  OwnerChecker owners_{context_, cluster_};
+  ReplicaChecker replicas_{context_};
+  DurabilityChecker durability_{context_, cluster_};
+  CopyChecker copies_{context_, cluster_};
+  std::uint32_t steps_per_tick_ = 1;
+};
+
+}  // namespace running
+
+Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {
+#ifdef SD_SIM_BUGS
+  probes_reached = 0;
+#endif
+  Report refusal;
+  refusal.outcome = Outcome::usage;
+  refusal.what = check_words(words);
+  return refusal.what.empty() ? running::Run(seed, words, sink).run(remember_hashes) : refusal;
+}
+
+Plan plan_of(std::uint64_t seed, const Words& words) {
+  Random random(seed);
+  return draw_plan(random, words);
+}
+
+}  // namespace sd::sim::io_path
