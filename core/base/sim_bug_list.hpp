@@ -140,6 +140,7 @@
   X(waiting_takes_all_memory, "requests that wait for absent replicas take the memory of other VDIs")                 \
   X(remember_lost_entries, "an owner goes by index entries that all members have lost with their power")              \
   X(copy_over_own, "a copy of what an ancestor holds overwrites what the disk has written there itself")              \
+  X(receipt_owns_block, "a retry that was applied before a snapshot hides the snapshot's block from the VDI")         \
   X(forget_own_blocks, "what was written to an object that lacks pieces is read from the ancestor all the same")      \
   X(zeros_stay_shared, "a block of zeros is written to a missing piece of an erasure-coded object")                   \
   X(unsure_is_own, "a block of an absent strip counts as written if its row is allocated")                            \

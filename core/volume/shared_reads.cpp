@@ -212,7 +212,8 @@ void SharedReads::on_ended(const Op& op, Status status) {
   const bool punches = op.kind == Op::Kind::zero && context_.state.hidden().contains(context_.vid);
   if (punches || op.loses || op.row_strips != 0) own_blocks_.forget(op.cause.entry);
   if (op.kind != Op::Kind::write || !op.object) return;
-  if (status == Status::ok)
+  // A retry that ends by its receipt has no version, and may have been applied to an ancestor too.
+  if (status == Status::ok && (op.version != Version{} || SD_BUG(receipt_owns_block)))
     own_blocks_.wrote(op.cause.entry, op.offset, op.length);
   else
     own_blocks_.forget(op.cause.entry);
