@@ -162,8 +162,11 @@ const replication::Object* Removals::idle_object(std::uint32_t index) const {
 }
 
 Removals::Outcome Removals::query(std::uint32_t index, Attempt& attempt) {
-  // Without a block map, any piece that is shared may hold data.
-  if (context_.data_redundancy.coded() && index_.shared(index, 0, limits::object_size) != 0) return Outcome::keep;
+  // Without a block map, any piece that is shared may hold data. A trim leaves pieces missing if no ancestor has them.
+  const bool has_source =
+      (index_.source(index) != 0 && context_.state.find(context_.vid)->parent != 0) || SD_BUG(keep_once_shared);
+  if (context_.data_redundancy.coded() && has_source && index_.shared(index, 0, limits::object_size) != 0)
+    return Outcome::keep;
   const replication::Object* object = idle_object(index);
   if (!object) return Outcome::later;
   attempt.stage = Stage::querying;
