@@ -101,6 +101,7 @@
   X(stale_exports, "a node says which disks there are as it last heard, and not as it is")                            \
   X(adopt_unwritten, "a decision is not written down although a member that is not made equal lacks it")              \
   X(keep_orphans, "an object begins although members hold one of its name that no index names")                       \
+  X(await_dropped_commit, "an object waits for a version that one strip has committed and a later peering dropped")   \
   X(forward_with_fewer, "a write that fewer members hold than there are data strips is rolled forward")               \
   X(settle_before_flush, "strips make a version their own before all have it for good")                               \
   X(decode_mixed, "a strip is rebuilt from strips of whatever version they are")                                      \

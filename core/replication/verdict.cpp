@@ -207,6 +207,15 @@ bool all_heard(const Question& q) {
   return true;
 }
 
+// Versions above the winner can never be completed, although no member has lost anything durable. So a peering has
+// dropped them, and none was acknowledged.
+bool newer_were_dropped(const Question& q, Version winner) {
+  const auto is_intact = [](const Answer& answer) { return is_whole(answer) && answer.blind_through == 0; };
+  const auto has_losses = [](const Period& period) { return period.forced || !period.given_up.empty(); };
+  return winner != Version{} && all_heard(q) && std::ranges::all_of(q.answers, is_intact) &&
+         std::ranges::none_of(q.periods, has_losses) && !SD_BUG(await_dropped_commit);
+}
+
 // The node misses a drive, but was no replica of this object while it had that drive and the VDI existed.
 bool has_lost_nothing(const Question& q, const Answer& answer) {
   return answer.version == Version{} && answer.blind_through != 0 &&
@@ -349,7 +358,7 @@ Verdict judge(const Question& q) {
   const auto acknowledged = newest(q, false);
   verdict.winner = acknowledged && !(coded && behind_settled(q, *acknowledged)) ? *acknowledged : *newest_of_all;
   verdict.dropped = verdict.winner < versions_of(q).front();
-  if (coded && behind_settled(q, verdict.winner)) return too_few_left(q);
+  if (coded && behind_settled(q, verdict.winner) && !newer_were_dropped(q, verdict.winner)) return too_few_left(q);
   if ((!all_covered(q, verdict.winner) || (coded && !may_drop_newer(q, verdict.winner))) && !SD_BUG(skip_peering)) {
     verdict.outcome = Verdict::Outcome::waits_for_members;
     return verdict;

@@ -54,5 +54,21 @@ TEST(AfterASnapshot, AnEmptiedCodedObjectIsRemovedOnceTheSnapshotIsGone) {
   });
 }
 
+TEST(AnInterruptedCommit, IsUndoneUnlessAReplicaHasLostState) {
+  using replication::Verdict;
+  const Version kept{Version::generation_of(10, 0), 7}, dropped{kept.generation, 8};
+  replication::Question question;
+  question.redundancy = {2, 1};
+  question.acting = question.places = {1, 2, 3};
+  question.periods = {{10, {1, 2, 3}, {1}, {}}, {20, {2, 3}, {}, {}}, {30, {1, 2, 3}, {}, {}}};
+  question.answers = {{1, dropped, false, 1}, {2, kept, false, 2}, {3, kept, false, 3}};
+  expect_only_bug_breaks(SimBug::await_dropped_commit, [&] {
+    const Verdict verdict = judge(question);
+    return verdict.outcome == Verdict::Outcome::decided && verdict.winner == kept && verdict.laggards == ActingSet{1};
+  });
+  question.answers[1].blind_through = 20;
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
+}
+
 }  // namespace rare_cases_test
 }  // namespace sd::sim
