@@ -22,7 +22,7 @@ def gtest_without(names: list[str]) -> str:
 
 # These take seconds each, so they are not part of their program's step.
 SLOW = """
-    AddedNode. AimedFaults. ColdStart. DailySnapshots. DataPlaneChaos. Datagrams. Evil.OneLiar FairShares.
+    AddedNode. ColdStart. DailySnapshots. Datagrams. Evil.OneLiar FairShares. IoPathSeeds.
     Flush.DoesNotSucceed LostBlock.Stays LostIndex.IsRebuiltOver PlantedBugs. Pools.ANodeIsSlow Ranges.Garbage Scale.
     TrimmedObject.LeavesNoEntry Words.SwitchEvery LossCost.
     AnyStoreCrash. ExtentAgeing. ExtentCounts. ExtentGrowth. StoreCrash. Conversion.KeepsWhat RaftChaos.

@@ -172,12 +172,15 @@ bool Cluster::commit(cluster::CommandBody&& command) {
 
 void Cluster::follow_log(Host& at) {
   const std::uint64_t end = at.state.applied + 1 + context_.below(log_.size() - at.state.applied);
+  const bool was_member = at.in_cluster();
   while (at.state.applied < end) at.state.apply(at.state.applied + 1, log_[at.state.applied]);
   at.placement.follow(at.state);
   context_.trace(at.name(), [&] { return "has applied " + std::to_string(end); });
   at.refresh_serving();
   at.gateway->on_state(context_.now, at.fx);
   at.member.on_state(context_.now, at.in_cluster());
+  if (was_member && !at.in_cluster())
+    for (Observer* observer : observers_) observer->on_removed(at);
   settle(at);
 }
 

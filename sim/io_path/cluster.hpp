@@ -26,6 +26,7 @@ class Observer {
   virtual void on_replied(const Host&, const Arrival&, const peer::ObjectReply&) {}
   virtual void on_proposed(const cluster::State& /*of_proposer*/, const cluster::CommandBody&) {}
   virtual void on_committed(const cluster::CommandBody&) {}  // with success
+  virtual void on_removed(Host&) {}                          // it has learned so, and must drop its clients
   virtual void on_stopped(const Host&, bool /*power*/) {}
 
  protected:

@@ -10,6 +10,18 @@
 
 namespace sd::sim::io_path {
 
+// Counts events by kind, so that choices can prefer the rare ones.
+class Rarity {
+ public:
+  std::uint64_t count(const std::string& kind) { return ++counts_[kind]; }  // with this one
+  void fade() {
+    for (auto& [kind, seen] : counts_) seen /= 2;
+  }
+
+ private:
+  std::map<std::string, std::uint64_t> counts_;
+};
+
 struct Context {
   Context(std::uint64_t seed, const Words& words, TraceSink* to)
       : random(seed), plan(draw_plan(random, words)), sink(to) {}
@@ -40,7 +52,8 @@ struct Context {
   TraceSink* sink;
   BufferPool pool;
   Time now = seconds(1);
-  bool calm = true;  // no new fault begins
+  Time timeouts_from = never;  // a fault has then lasted almost as long as a volume waits
+  bool calm = true;            // no new fault begins
   std::multimap<Time, std::function<void()>> timers;
   TraceHash hash;
   Report report;  // its counts

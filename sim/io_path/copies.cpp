@@ -11,13 +11,15 @@ void CopyChecker::fail(Oid oid, const std::string& what) {
   context_.fail("the clean object " + to_string(oid) + " " + what, Violation::Class::durability);
 }
 
-peer::ObjectReply CopyChecker::ask(NodeId member, ObjectOp op, Oid oid, std::uint32_t offset, std::uint32_t length) {
+peer::ObjectReply CopyChecker::ask(NodeId member, ObjectOp op, Oid oid, std::uint32_t offset, std::uint32_t length,
+                                   std::size_t strip) {
   peer::ObjectRequest request;
   request.asker = peer::Asker::scrub;  // an owner that is down would be refused
   request.op = op;
   request.vid = oid.vid();
   request.generation = cluster_.host(member).state.generation(oid.vid());
   request.oid = oid;
+  request.strip = static_cast<std::uint8_t>(strip);
   request.offset = offset;
   request.length = length;
   peer::ObjectReply none;
@@ -35,8 +37,11 @@ std::vector<Oid> CopyChecker::named_objects() {
     named.push_back(index);
     for (const std::uint32_t object : context_.plan.objects) {
       constexpr std::uint32_t size = limits::index_entry_size;
-      const Payload entry = ask(cluster_.acting(index).back(), ObjectOp::read, index, object * size, size).payload;
-      if (ObjectMap::entries_of(entry, vid).front().owner != 0) named.push_back(Oid::data(vid, object));
+      const auto names_it = [&](NodeId id) {
+        return ObjectMap::entries_of(ask(id, ObjectOp::read, index, object * size, size).payload, vid).front().owner !=
+               0;
+      };
+      if (std::ranges::all_of(cluster_.acting(index), names_it)) named.push_back(Oid::data(vid, object));
     }
   }
   return named;
@@ -44,6 +49,7 @@ std::vector<Oid> CopyChecker::named_objects() {
 
 void CopyChecker::on_committed(const cluster::CommandBody& command) {
   if (command.is<cluster::MarkClean, cluster::MarkRangesClean>()) marked_ = true;
+  if (cluster_.state().epochs.size() > 1) period_ = cluster::current_period(cluster_.state(), cluster::default_pool);
 }
 
 void CopyChecker::step() {
@@ -73,7 +79,7 @@ std::vector<NodeId> CopyChecker::compare_versions(Oid oid, bool at_rest) {
   bool has_double = false;
   for (const NodeId id : cluster_.acting(oid)) {
     const peer::ObjectReply reply = ask(id, ObjectOp::query, oid, 0, 0);
-    const bool is_new = reply.newest().log_index() >= cluster_.state().epochs.back().log_index;
+    const bool is_new = reply.newest().log_index() >= period_;
     const bool is_unsure = reply.blind_through != 0 && reply.version == Version{};  // until it has applied the mark
     if (!at_rest && (reply.status != Status::ok || is_new || is_unsure)) return {};
     const std::string version = describe(reply.newest()) + (reply.exists ? "" : " absent") +
@@ -93,7 +99,8 @@ void CopyChecker::compare_data(Oid oid, Redundancy redundancy, const std::vector
                                std::uint32_t length) {
   std::vector<Slice> stored;
   for (const NodeId id : members) {
-    stored.push_back(joined(ask(id, ObjectOp::read, oid, offset, length).payload, context_.pool));
+    const std::size_t strip = redundancy.coded() ? stored.size() + 1 : 0;
+    stored.push_back(joined(ask(id, ObjectOp::read, oid, offset, length, strip).payload, context_.pool));
     if (stored.back().size() != length) return fail(oid, "cannot be read at node" + std::to_string(id));
   }
   std::vector<Slice> expected(redundancy.parity, stored.front());
@@ -112,7 +119,8 @@ void CopyChecker::compare_data(Oid oid, Redundancy redundancy, const std::vector
 std::string CopyChecker::find_garbage(bool emptied) const {
   const cluster::State& state = cluster_.state();
   for (const auto& [vid, vdi] : state.vdis)
-    if (vdi.deleting) return "the log keeps the deleted entry of " + to_string(Oid::data(vid, 0));
+    if (vdi.deleting || (emptied && vdi.hidden))
+      return "the log keeps the deleted entry of " + to_string(Oid::data(vid, 0));
   for (const Host& at : cluster_.hosts) {
     for (const Oid oid : at.member.store().objects()) {
       const char* why = !state.find(oid.vid())                                 ? "deleted"

@@ -10,7 +10,7 @@ class CopyChecker final : public Observer {
 
   // At rest all replicas of each object that an index names have one version. `with_data`: copies are equal, and parity strips fit their data.
   void compare_all(bool with_data);
-  // If recovery has just ended, compares the versions of the objects that nobody has written in this epoch.
+  // If recovery has just ended, compares the versions of the objects that nobody has written in this period.
   void step();
   // Names something that should go away by itself; empty if there is nothing. `emptied`: no VDI has data or snapshots.
   std::string find_garbage(bool emptied) const;
@@ -18,7 +18,8 @@ class CopyChecker final : public Observer {
  private:
   void on_committed(const cluster::CommandBody& command) override;
   std::vector<Oid> named_objects();
-  peer::ObjectReply ask(NodeId member, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length);
+  peer::ObjectReply ask(NodeId member, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length,
+                        std::size_t strip = 0);
   std::vector<NodeId> compare_versions(Oid oid, bool at_rest);
   void compare_data(Oid oid, Redundancy redundancy, const std::vector<NodeId>& members, std::uint32_t offset,
                     std::uint32_t length);
@@ -27,6 +28,7 @@ class CopyChecker final : public Observer {
   Context& context_;
   Cluster& cluster_;
   bool marked_ = false;
+  std::uint64_t period_ = 0;  // log index of the one in which recovery ran last
 };
 
 }  // namespace sd::sim::io_path

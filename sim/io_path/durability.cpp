@@ -61,8 +61,9 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
       return write.oid == oid && write.version == settled && write.generation == request->generation;
     });
   if (request->op == ObjectOp::collect && oid.is_data() && !state.find(oid.vid())->hidden)
-    expect_durable(state, "a removal",
-                   [&](const Write& write) { return is_entry(write, oid.vid(), oid.index(), oid.index() + 1ull); });
+    expect_durable(state, "a removal", [&](const Write& write) {
+      return !write.member_left && is_entry(write, oid.vid(), oid.index(), oid.index() + 1ull);
+    });
   if (is_change(*request)) on_write(state, packet.to, *request);
 }
 
@@ -95,7 +96,13 @@ void DurabilityChecker::note_coverage(const cluster::State& state, const peer::O
   Object& object = objects_[request.oid];
   if (request.op == ObjectOp::zero) {
     if (vdi.hidden && request.origin == Origin{}) check_children(state, vdi.vid, index, blocks, "a trim");
+    if (request.origin != Origin{} && vdi.parent != 0)
+      expect_durable(state, "a guest's trim", [&](const Write& write) {
+        return is_entry(write, vdi.vid, index, index + 1ull) && !write.member_left &&
+               (blocks_of(write.change->completes) & blocks & object.held & object.by_guests).any();
+      });
     object.held &= ~blocks;
+    change.touches = blocks;
     return;
   }
   const auto [touched, data] = blocks_of_write(vdi.redundancy(request.oid), request, context_.pool);
@@ -103,35 +110,38 @@ void DurabilityChecker::note_coverage(const cluster::State& state, const peer::O
   change.covers |= stored & ~object.written & ~object.covered.value_or(Blocks{});
   object.written |= stored;
   object.held = (object.held & ~touched) | data;
-  change.stores |= data;
+  change.touches |= touched;
+  if (request.origin != Origin{}) object.by_guests |= data;
 }
 
 // A member holds a prefix of an object's writes, so a reply covers the earlier ones too.
 void DurabilityChecker::acknowledge(NodeId member, Oid oid, Version up_to) {
   for (Write& write : volatile_)
-    if (write.member == member && write.oid == oid && write.version <= up_to && write.acknowledged == 0)
+    if (write.member == member && write.oid == oid && write.version.generation == up_to.generation &&
+        write.version <= up_to && write.acknowledged == 0)
       write.acknowledged = arrivals_;
+}
+
+// Its own, or the one that its index entry is for.
+DurabilityChecker::Object& DurabilityChecker::object_of(const Write& write) {
+  return objects_[write.oid.is_data() ? write.oid
+                                      : Oid::data(write.oid.vid(), write.offset / limits::index_entry_size)];
 }
 
 // The write may be lost.
 void DurabilityChecker::doubt(const Write& write) {
-  if (write.oid.is_data())
-    objects_[write.oid].held &= ~write.change->stores;
-  else
-    objects_[Oid::data(write.oid.vid(), write.offset / limits::index_entry_size)].held.reset();
+  object_of(write).held &= write.oid.is_data() ? ~write.change->touches : Blocks{};
 }
 
 void DurabilityChecker::on_write_reply(NodeId member, const peer::ObjectRequest& request, Status status) {
   if (status == Status::ok) acknowledge(member, request.oid, request.version);
-  // A copy that has failed for lack of space is not relied on at the other replicas either.
-  const bool copy_failed = status == Status::no_space && request.origin == Origin{} && request.oid.is_data();
   std::erase_if(volatile_, [&](const Write& write) {
-    if (write.oid != request.oid || (write.member != member && !copy_failed)) return false;
-    if (status == Status::ok) return request.fua && write.version <= request.version;
-    if (write.version != request.version || write.acknowledged != 0) return false;
-    if (write.member == member) sent_.erase({member, write.oid, write.version});
-    if (status != Status::behind) doubt(write);
-    return true;
+    if (write.oid != request.oid || write.member != member) return false;
+    if (status == Status::no_space && write.version == request.version) {
+      write.change->failed = true;  // nothing relies on it, at the other replicas either
+      doubt(write);
+    }
+    return status == Status::ok && request.fua && write.version <= request.version;
   });
 }
 
@@ -147,8 +157,8 @@ void DurabilityChecker::on_replied(const Host& at, const Arrival& arrival, const
     const bool flushed = request.op == ObjectOp::flush && here && !write.member_stopped &&
                          write.oid.vid() == request.vid &&
                          (earlier || (write.acknowledged != 0 && write.acknowledged < arrival.number));
-    const bool decided =
-        peers && write.oid == request.oid && ((here && write.acknowledged == 0) || (write.member_left && earlier));
+    const bool decided = peers && write.oid == request.oid &&
+                         ((here && (write.acknowledged == 0 || reply.incomplete)) || (write.member_left && earlier));
     const bool replaced = here && write.oid == request.oid && (request.op == ObjectOp::exclude || request.drop) &&
                           write.version <= request.version;
     if (write.acknowledged == 0 && (flushed || decided)) doubt(write);
@@ -166,7 +176,7 @@ void DurabilityChecker::on_stopped(const Host& at, bool) {
 void DurabilityChecker::on_committed(const cluster::CommandBody&) {
   for (Write& write : volatile_) {
     const cluster::Member& member = *state_.member(write.member);
-    write.member_left = write.member_left || !member.up || member.sidelined;
+    write.member_left = write.member_left || !member.up || member.sidelined || member.draining;
     if (write.acknowledged == 0 && write.generation != state_.generation(write.oid.vid())) doubt(write);
   }
 }
@@ -183,8 +193,9 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   const ObjectMap::Object entry = ObjectMap::entries_of(request.payload, vdi.vid).front();
   Object& known = objects_[oid];
   if (entry == ObjectMap::Object{}) {
-    known.dropped = true;
-    if (vdi.hidden) check_children(state, vdi.vid, object, ~Blocks{}, "a drop");
+    if (!vdi.hidden) return;
+    check_children(state, vdi.vid, object, ~Blocks{}, "a drop");
+    known.held.reset();
     return;
   }
   change.covers = known.covered ? blocks_of(~entry.missing) & ~*known.covered & ~known.written : ~Blocks{};
@@ -196,9 +207,14 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   }
   // A conversion trims the whole of each object that has moved.
   if (vdi.parent == 0 || (vdi.successor != 0 && object < vdi.moved)) return;
-  const std::uint32_t strips = vdi.redundancy(oid).data;
+  if (entry.missing != 0 && state.level >= coded_blocks_level)
+    change.completes = completed & pieces_of(known.by_guests & known.held);
+  Blocks inherited;
+  for (const cluster::Vdi* above = state.find(vdi.parent); above; above = state.find(above->parent))
+    inherited |= objects_[Oid::data(above->vid, object)].held;
   expect_durable(state, "an index entry", [&](const Write& write) {
-    return write.oid == oid && (pieces_touched(write.offset * strips, write.length * strips) & completed) != 0;
+    return write.oid == oid &&
+           (pieces_of(write.of_guest ? write.change->covers & inherited : write.change->touches) & completed) != 0;
   });
 }
 
@@ -216,7 +232,10 @@ Blocks DurabilityChecker::in_parity_only(Oid oid, Redundancy redundancy) {
 
 void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, std::uint32_t object,
                                        const Blocks& freed, const char* step) {
-  const Blocks lost = freed & objects_[Oid::data(hidden, object)].held;
+  const Object& source = objects_[Oid::data(hidden, object)];
+  const bool has_own_blocks =
+      source.covered && state.level >= (state.find(hidden)->policy != 0 ? coded_blocks_level : own_blocks_level);
+  const Blocks lost = freed & source.held & (has_own_blocks ? ~Blocks{} : source.covered.value_or(Blocks{}));
   for (const Vid child : state.children(hidden)) {
     const cluster::Vdi& vdi = *state.find(child);
     if (!is_current(state, child) || vdi.inherited <= std::uint64_t{object} * limits::object_size) continue;
@@ -252,14 +271,16 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
   } else if (const auto* seal = command.get_if<cluster::SealVdi>()) {
     const cluster::Vdi* parent = state.find(state.find(seal->snapshot.vid)->parent);
     if (parent && !parent->sealed) fail("SealVdi relies on a parent that is not sealed");
+    // Such copies do not change what the snapshot holds, so the cut does not wait for them.
+    const bool may_adopt = parent && (context_.plan.deletions || context_.plan.flattens);
     expect_durable(state, "SealVdi", [&](const Write& write) {
-      const bool matters = write.oid.is_data() || write.change->covers.any();
+      const bool matters =
+          write.of_guest || (!may_adopt && write.change->covers.any() && object_of(write).by_guests.any());
       return !seal->unflushed && write.oid.vid() == seal->snapshot.vid && matters && !write.member_left;
     });
   } else if (const auto* release = command.get_if<cluster::ReleaseVdi>()) {
     for (const auto& [oid, object] : objects_)
-      if (object.dropped && oid.vid() == release->snapshot.vid)
-        check_children(state, oid.vid(), oid.index(), ~Blocks{}, "ReleaseVdi");
+      if (oid.vid() == release->snapshot.vid) check_children(state, oid.vid(), oid.index(), ~Blocks{}, "ReleaseVdi");
   } else if (command.is<cluster::MarkClean>()) {
     on_clean_mark(state, [&](const Write& write) { return write.generation < state.epochs.back().log_index; });
   } else if (const auto* mark = command.get_if<cluster::MarkRangesClean>()) {
@@ -279,7 +300,7 @@ void DurabilityChecker::expect_durable(const cluster::State& state, const char* 
   for (const Write& write : volatile_) {
     // The owner has given up what was in flight in an earlier generation, or sends it again.
     if (write.acknowledged == 0 && write.generation != state.generation(write.oid.vid())) continue;
-    const cluster::Vdi* vdi = relied_on(write) ? state.find(write.oid.vid()) : nullptr;
+    const cluster::Vdi* vdi = !write.change->failed && relied_on(write) ? state.find(write.oid.vid()) : nullptr;
     if (!vdi || vdi->deleting || write.generation < vdi->created_index || write.generation > state.generation_of(*vdi))
       continue;
     const std::size_t width = vdi->redundancy(write.oid).size();

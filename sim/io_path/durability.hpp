@@ -5,11 +5,12 @@
 // write. These steps must not rely on a write that is volatile at an acting member:
 //
 //   step                                   relies on
-//   an index entry: a piece is complete    the writes to that piece
+//   an index entry: a piece is complete    its copy, and the guests' writes that stand in for it
 //   MoveOn                                 the successor's objects in that range, and their index entries
-//   SealVdi                                all writes of the snapshot, and a sealed parent
+//   SealVdi                                the guests' writes with their copies and entries, and a sealed parent
 //   trimming or dropping an object of a    the writes and index entries with which its children first covered the
 //   deleted snapshot, ReleaseVdi           blocks that it holds there
+//   a guest's trim of its own data         the index entry that has completed the piece
 //   removing an emptied object             its index entry
 //   committing a pending write of strips   that write
 //   HandOver                               the guests' writes
@@ -35,7 +36,9 @@ class DurabilityChecker final : public Observer {
   // What a version does, at all its members.
   struct Change {
     Blocks covers;  // the blocks of its data object that it is the first to cover
-    Blocks stores;  // those that get data
+    Blocks touches;
+    Pieces completes = 0;  // of an index entry, after a copy
+    bool failed = false;   // for lack of space
   };
   struct Write {
     NodeId member = 0;
@@ -46,7 +49,7 @@ class DurabilityChecker final : public Observer {
     bool of_guest = false;
     std::uint64_t acknowledged = 0;  // the last Arrival::number at that time; 0: in flight
     bool member_stopped = false;
-    bool member_left = false;  // it has stopped, or was removed or sidelined
+    bool member_left = false;  // it has stopped, or was removed, sidelined or drained
     Change* change = nullptr;
   };
   // Of one erasure-coded write.
@@ -56,11 +59,10 @@ class DurabilityChecker final : public Observer {
   };
   // Of a data object.
   struct Object {
-    Blocks written;                 // ever
+    Blocks written, by_guests;      // ever
     Blocks held;                    // those that certainly hold data
     std::optional<Blocks> covered;  // by its index entries
     Pieces missing = ~Pieces{0};    // by the last one
-    bool dropped = false;
     std::map<Version, Rows> rows;
   };
   using Filter = std::function<bool(const Write&)>;
@@ -79,6 +81,7 @@ class DurabilityChecker final : public Observer {
   static bool is_entry(const Write& write, Vid vid, std::uint64_t first, std::uint64_t end);
   void acknowledge(NodeId member, Oid oid, Version up_to);
   void on_entry(const cluster::State& state, const peer::ObjectRequest& request, Change& change);
+  Object& object_of(const Write& write);
   void doubt(const Write& write);
   void check_children(const cluster::State& state, Vid hidden, std::uint32_t object, const Blocks& freed,
                       const char* step);

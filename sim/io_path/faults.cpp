@@ -7,6 +7,7 @@ namespace sd::sim::io_path {
 Faults::Faults(Context& context, Cluster& cluster, Guests& guests)
     : context_(context), cluster_(cluster), guests_(guests), spare_(context.plan.redundancy.parity) {
   const Plan& plan = context.plan;
+  cluster.observe(exposure_);
   const auto add = [&](bool planned, const char* name, bool hurts, std::function<bool(Host&)> strike) {
     if (planned) faults_.push_back({name, hurts, std::move(strike)});
   };
@@ -29,17 +30,17 @@ Faults::Faults(Context& context, Cluster& cluster, Guests& guests)
 // --- Aiming
 
 void Faults::begin_episode() {
-  left_ = faults_.empty() ? 0 : context_.below(4);
+  left_ = faults_.empty() ? 0 : context_.below(context_.one_in(4) ? 6 : 3);
   rarity_ = 2u << context_.below(4);
-  for (auto& [kind, count] : seen_) count /= 2;
+  events_.fade();
 }
 
 void Faults::on_event(const std::string& kind, NodeId at, NodeId other) {
-  if (context_.calm || !context_.one_in(rarity_ * ++seen_[kind])) return;
+  if (context_.calm || !context_.one_in(rarity_ * events_.count(kind))) return;
   if (context_.one_in(8)) cluster_.network.release_delayed();
   if (left_ == 0 || aim_) return;
   const NodeId any = context_.pick(cluster_.hosts).id, owner = guests_.images.front().vdi()->owner;
-  const NodeId victims[] = {at, other, any, owner != 0 ? owner : any};
+  const NodeId victims[] = {at, other, any, owner != 0 ? owner : at, owner != 0 ? owner : any};
   aim_ = {kind, context_.pick(victims)};
   if (context_.one_in(2)) aim_->steps = context_.below(16);
 }
@@ -65,7 +66,10 @@ void Faults::strike(const Aim& aim) {
 }
 
 Time Faults::duration() {
-  if (context_.plan.long_absences && !context_.calm && context_.one_in(4)) return seconds(32 + context_.below(8));
+  if (context_.plan.long_absences && !context_.calm && context_.one_in(4)) {
+    context_.timeouts_from = std::min(context_.timeouts_from, context_.now + seconds(28));
+    return seconds(32 + context_.below(8));
+  }
   return context_.one_in(2) ? context_.random.below(seconds(3)) : context_.some_time(seconds(8));
 }
 
@@ -82,22 +86,29 @@ void Faults::allow_lost_writes(bool all) {
 void Faults::on_committed(const cluster::CommandBody& command) {
   for (const auto& [vid, vdi] : cluster_.state().vdis)
     spare_ = std::min<std::size_t>(spare_, vdi.redundancy(Oid::data(vid, 0)).parity);
+  // A node that returns may be left alone with its old copies. With `all_power`, returns would breed faults for ever.
+  if (command.is<cluster::Join>() && !context_.calm && !faults_.empty() && !aim_ && !context_.plan.all_power &&
+      context_.one_in(3)) {
+    aim_ = {"a return", context_.pick(cluster_.hosts).id};
+    aim_->steps = context_.below(32);
+  }
   if (command.is<cluster::OutwaitAbsent>()) allow_lost_writes(false);
 }
 
 // --- The faults
 
 bool Faults::stop(Host& at, bool power) {
+  if (at.alive()) context_.after(context_.calm ? 0 : duration(), [&at] { at.start(); });
   cluster_.stop(at, power);
   hurt(at);
-  if (power && hurt_.size() > spare_) allow_lost_writes(false);
-  context_.after(context_.calm ? 0 : duration(), [&at] { at.start(); });
+  const Plan& plan = context_.plan;
+  const bool exposed = power && (exposure_.may_lose_writes(at.id) || plan.lost_drives || plan.full || plan.tight);
+  if (exposed && hurt_.size() > spare_) allow_lost_writes(false);
   return true;
 }
 
 void Faults::lose_all_power() {
-  for (Host& at : cluster_.hosts)
-    if (at.alive()) stop(at, true);
+  for (Host& at : cluster_.hosts) stop(at, true);
   allow_lost_writes(true);
 }
 
@@ -122,7 +133,7 @@ bool Faults::end_lease(Host& at) {
 
 bool Faults::hang_up(Host& at) {
   const std::size_t before = guests_.waiting();
-  for (Image& image : guests_.images) image.hang_up(at);
+  guests_.hang_up(at);
   return guests_.waiting() < before;
 }
 
@@ -151,8 +162,15 @@ bool Faults::sideline(Host& at) {
   return cluster_.commit(cluster::Sideline{at.id, cluster_.state().epoch(), reporter});
 }
 
-// Only while all other members have everything.
+void Faults::on_sent(const Host&, const Packet& packet) {
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  if (request && request->strip != 0 && (request->drop || request->op == ObjectOp::pull))
+    strips_differ_until_ = context_.now + seconds(7);
+}
+
+// Only while all other members have everything. That is not so while peering rebuilds strips, even in a clean epoch: it may have committed a write that only as many strips hold as the code needs.
 bool Faults::lose_drive(Host& at) {
+  if (context_.now < strips_differ_until_) return false;
   if (!at.stores() || !cluster_.is_whole() || !hurt_.empty() || !at.member.lose_disk(context_.now, at.state.applied))
     return false;
   at.drive_lost_at = at.state.applied;
@@ -178,7 +196,7 @@ bool Faults::damage() {
 bool Faults::take_space(Host& at, void (StoredMember::*set)(bool)) {
   if (!at.stores()) return false;
   (at.member.*set)(true);
-  context_.after(2 * duration(), [this, &at, set] {
+  context_.after(seconds(2) + 2 * duration(), [this, &at, set] {
     context_.trace(at.name(), [] { return "has space"; });
     (at.member.*set)(false);
   });

@@ -2,6 +2,7 @@
 // rarer its kind has been in the run, the likelier it is hit. So each stage of background work gets its share, and a
 // second fault tends to meet the recovery from the first. Every fault ends by itself.
 #pragma once
+#include "sim/io_path/exposure.hpp"
 #include "sim/io_path/guests.hpp"
 
 namespace sd::sim::io_path {
@@ -14,6 +15,7 @@ class Faults final : public Observer {
   // May strike. `idle`: time is about to pass.
   void step(bool idle);
   void lose_all_power();
+  bool damage();  // false: not possible now
 
  private:
   struct Fault {
@@ -28,6 +30,7 @@ class Faults final : public Observer {
   };
 
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
+  void on_sent(const Host& from, const Packet& packet) override;
   void on_committed(const cluster::CommandBody& command) override;
   void strike(const Aim& aim);
   Time duration();
@@ -43,18 +46,19 @@ class Faults final : public Observer {
   bool drain(Host& at);
   bool sideline(Host& at);
   bool lose_drive(Host& at);
-  bool damage();
   bool take_space(Host& at, void (StoredMember::*set)(bool));
 
   Context& context_;
   Cluster& cluster_;
   Guests& guests_;
-  std::vector<Fault> faults_;                  // of the plan
-  std::map<std::string, std::uint32_t> seen_;  // events, by kind
-  std::uint32_t left_ = 0, rarity_ = 1;        // of this episode
+  std::vector<Fault> faults_;  // of the plan
+  Rarity events_;
+  std::uint32_t left_ = 0, rarity_ = 1;  // of this episode
   std::optional<Aim> aim_;
-  std::set<NodeId> hurt_;  // members that may lack something, or not have it durably
-  std::size_t spare_;      // the least of any VDI so far
+  Exposure exposure_;
+  Time strips_differ_until_ = 0;  // see lose_drive
+  std::set<NodeId> hurt_;         // members that may lack something, or not have it durably
+  std::size_t spare_;             // the least of any VDI so far
 };
 
 }  // namespace sd::sim::io_path

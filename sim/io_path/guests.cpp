@@ -45,39 +45,57 @@ void Guests::add(std::string_view name, const Image* origin) {
 
 void Guests::begin_burst() {
   left_ = 1 + context_.below(context_.one_in(2) ? 4 : 24);
+  events_.fade();
   pace_ = 1u << context_.below(5);
   if (context_.one_in(3)) hot_ = context_.below(layout_.size());
   gateway_ = context_.one_in(2) ? context_.pick(cluster_.hosts).id : 0;
 }
 
 void Guests::on_event(const std::string& kind, NodeId, NodeId) {
-  if (!context_.calm && left_ == 0 && context_.one_in(4 + 4 * seen_[kind]++)) left_ = 1 + context_.below(4);
+  if (!context_.calm && left_ == 0 && context_.one_in(2 * events_.count(kind))) left_ = 1 + context_.below(4);
+}
+
+// Each set of nodes should see requests.
+void Guests::on_committed(const cluster::CommandBody& command) {
+  if (command.is<cluster::Remove, cluster::Join>()) left_ += context_.below(4);
 }
 
 void Guests::on_stopped(const Host& at, bool) {
   for (Image& image : images) image.on_stopped(at);
 }
 
+void Guests::hang_up(Host& at) {
+  for (Image& image : images) image.hang_up(at);
+}
+
 bool Guests::step(bool idle) {
   if (context_.calm || left_ == 0 || !context_.one_in(idle ? 1 + pace_ / 8 : pace_)) return false;
   // Requests that are stuck must not keep all others away.
-  if (waiting() >= context_.plan.depth && (!idle || waiting() >= context_.plan.depth + 6 || !context_.one_in(4)))
-    return false;
+  stuck_ = idle ? waiting() : std::min(stuck_, waiting());
+  if (waiting() >= std::min<std::size_t>(stuck_, 12) + context_.plan.depth) return false;
   --left_;
   const Kind kind = context_.pick(kinds_);
   const bool any = (kind == Kind::read || kind > Kind::flush) && context_.one_in(2);
-  if (Image* image = some_image([&](const Image& each) { return any || !each.is_snapshot(); })) send_some(*image, kind);
+  // A node that lags behind the log also takes requests for deleted images.
+  Image& chosen = context_.pick(images);
+  const bool fits = (any || !chosen.is_snapshot()) && chosen.is_cut() &&
+                    cluster_.some_host([&](const Host& at) { return chosen.is_known_at(at); });
+  send_some(fits ? chosen : images.front(), kind);
   return true;
 }
 
 void Guests::choose_range(IoRequest& request) {
   const Plan& plan = context_.plan;
-  const std::size_t first =
-      context_.one_in(2) ? (hot_ + context_.below(3)) % layout_.size() : context_.below(layout_.size());
-  std::size_t last = std::min(layout_.size() - 1, first + context_.below(context_.one_in(4) ? 12 : 3));
+  const std::size_t first = context_.one_in(request.is_change() ? 4 : 2) ? context_.pick(changed_)
+                            : context_.one_in(2)                         ? (hot_ + context_.below(3)) % layout_.size()
+                                                                         : context_.below(layout_.size());
+  if (request.is_change()) context_.pick(changed_) = first;
+  std::size_t last = std::min(layout_.size() - 1, first + context_.below(context_.one_in(6) ? 12 : 2));
   const std::uint64_t longest = request.is_trim() && plan.whole_trims ? 2 * object_size : limits::chunk_size;
   while (layout_[last] - layout_[first] > longest) --last;
-  std::uint64_t unit = context_.one_in(2) ? limits::sector_size : context_.one_in(16) ? limits::chunk_size : block_size;
+  std::uint64_t unit = context_.one_in(2)                              ? limits::sector_size
+                       : context_.one_in(request.is_change() ? 24 : 2) ? limits::chunk_size
+                                                                       : block_size;
   if (request.is_trim() && plan.whole_trims && (!plan.trims || context_.one_in(2)))
     unit = context_.one_in(3) ? limits::piece_size : object_size;
   request.offset = layout_[first] / unit * unit;
@@ -99,7 +117,10 @@ void Guests::send_some(Image& image, Kind kind) {
 }
 
 void Guests::send(Image& image, IoRequest&& request, bool zeros) {
-  Host* at = cluster_.some_host([&](const Host& each) { return each.id == gateway_ && image.is_known_at(each); });
+  const NodeId preferred = image.vdi() && image.vdi()->lock.held() ? image.vdi()->lock.node : gateway_;
+  Host* at = cluster_.some_host([&](const Host& each) {
+    return (preferred == 0 || each.id == preferred) && each.serving && image.is_known_at(each);
+  });
   if (!at || context_.one_in(4)) at = cluster_.some_host([&](const Host& each) { return image.is_known_at(each); });
   if (!at) return;
   request.waits = waits_ && request.kind <= Kind::flush;

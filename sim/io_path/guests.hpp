@@ -17,6 +17,7 @@ class Guests final : public Observer {
   bool step(bool idle);
   void write_to_each_object();
   void read_all();
+  void hang_up(Host& at);
   void send_to_each_vdi(Kind kind);  // a flush, or a trim or check of everything
 
   Image* some_image(const std::function<bool(const Image&)>& wanted);  // that is ready; null if there is none
@@ -27,6 +28,8 @@ class Guests final : public Observer {
 
  private:
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
+  void on_committed(const cluster::CommandBody& command) override;
+  void on_removed(Host& at) override { hang_up(at); }
   void on_stopped(const Host& at, bool power) override;
   void choose_range(IoRequest& request);
   void send_some(Image& image, Kind kind);
@@ -37,10 +40,12 @@ class Guests final : public Observer {
   Layout layout_;
   std::vector<Kind> kinds_;  // to pick from
   const bool waits_ = !context_.plan.old_level && context_.one_in(2);
-  std::uint32_t left_ = 0, pace_ = 1;          // requests of the burst, and steps between them
-  std::size_t hot_ = 0;                        // in the layout
-  NodeId gateway_ = 0;                         // of most requests of the burst; 0: none
-  std::map<std::string, std::uint32_t> seen_;  // events, by kind
+  std::uint32_t left_ = 0, pace_ = 1;     // requests of the burst, and steps between them
+  std::size_t stuck_ = 0;                 // requests that wait for time to pass
+  std::size_t hot_ = 0;                   // in the layout
+  std::array<std::size_t, 4> changed_{};  // likewise: where recent changes began
+  NodeId gateway_ = 0;                    // of most requests of the burst; 0: none
+  Rarity events_;
 };
 
 }  // namespace sd::sim::io_path

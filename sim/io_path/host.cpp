@@ -5,13 +5,15 @@ namespace sd::sim::io_path {
 HostOptions::HostOptions(Context& context) {
   const Plan& plan = context.plan;
   StoreOptions& store = member.store;
-  // Pending writes of strips have to fit into a part of it.
-  store.journal_bytes = plan.coded || plan.conversions || plan.cancels ? 4u << 20 : 1u << 20;
+  // Pending writes of strips have to fit into a part of it, and a trim can become a write of zeros.
+  const bool may_code = plan.coded || plan.conversions || plan.cancels;
+  store.journal_bytes = (!may_code ? 1u : plan.whole_trims ? 32u : 4u) << 20;
   store.preallocate_journal = false;
+  store.probe_bytes = store.replay_window_bytes = 64u << 10;
   store.apply_bytes = limits::block_size << context.below(10);
   store.max_batch_records = 4 + context.below(8);
   store.max_batches_in_flight = 1 + context.below(2);
-  store.apply_delay = milliseconds(context.one_in(3) ? 200 : 5000);
+  store.apply_delay = milliseconds(context.one_in(3) || plan.damage ? 200 : 5000);
   store.checkpoint_delay = milliseconds(1 + context.below(20000));
   store.max_dirty_objects = 2 + context.below(12);
   store.meta_cache = context.one_in(3) ? context.below(3) : 64;
@@ -27,7 +29,7 @@ HostOptions::HostOptions(Context& context) {
     recovery.periods = 2 + context.below(4);
   }
   if (plan.short_memory) store.remembered_writes = limits.remembered_writes = 2u << context.below(3);
-  if (context.one_in(2)) limits.trim_delay = context.some_time(seconds(1));
+  if (!context.one_in(4)) limits.trim_delay = context.some_time(seconds(1));
   if (context.one_in(3)) limits.idle_volume_lives = milliseconds(200 + context.below(1000));
   limits.attached_volume_lives = 2 * limits.idle_volume_lives;
   budget = 1 + context.below(4);

@@ -119,14 +119,13 @@ void Image::on_done(const IoDone& done) {
 
 bool Image::is_excused(const Pending& pending, Status status) const {
   const Plan& plan = context_.plan;
-  constexpr Time timeout = seconds(28);  // a little less than that of a volume
   if (!vdi()) return true;
   if (status == Status::no_space) return plan.full;
   if (status == Status::locked) return plan.locks;
   if (status != Status::io_error) return false;
   const bool forgets_retries = plan.old_level && (plan.short_memory || plan.conversions || plan.deletions);
   return (plan.damage && plan.has_absences()) || (forgets_retries && pending.request.is_change()) ||
-         (!pending.request.waits && context_.now >= std::min(generation_began_, pending.began) + timeout);
+         (!pending.request.waits && context_.now >= context_.timeouts_from);
 }
 
 void Image::end_read(const Pending& pending, const Slice& data) {
@@ -210,8 +209,6 @@ void Image::follow_log() {
   if (!now) return;
   if (origin_ && (!is_snapshot_ || (now->sealed && !now->unflushed)))
     model_->end_cut(*std::exchange(origin_, nullptr)->model_, static_cast<std::uint32_t>(known_as_));
-  const std::uint64_t generation = cluster_.state().generation_of(*now);
-  if (std::exchange(generation_, generation) != generation) generation_began_ = context_.now;
   if (by_owner_.empty() || now->owner == 0) return;
   const Host& owner = cluster_.host(now->owner);
   if (owner.serving && owner.state.applied >= now->owner_since) fence(by_owner_, now->owner_since);

@@ -25,7 +25,8 @@ class Image {
   void on_power_lost(bool all);
 
   const cluster::Vdi* vdi() const { return cluster_.state().known(known_as_); }  // null: it was deleted
-  bool is_ready() const { return !origin_ && vdi(); }
+  bool is_cut() const { return !origin_; }
+  bool is_ready() const { return is_cut() && vdi(); }
   bool is_known_at(const Host& at) const;
   bool is_snapshot() const { return is_snapshot_; }
   std::size_t waiting() const { return pending_.size(); }
@@ -63,8 +64,6 @@ class Image {
   // Requests of clients that are gone, by the last change of owner, and of the lock, that their gateways could know.
   std::multimap<std::uint64_t, OpId> by_owner_, by_lock_;
   std::uint64_t fenced_lock_ = 0;
-  std::uint64_t generation_ = 0;
-  Time generation_began_ = 0;
 };
 
 }  // namespace sd::sim::io_path

@@ -48,7 +48,7 @@ void StoredMember::start(Time now) {
 }
 
 void StoredMember::stop(bool power) {
-  missing_ = disks_ && disks_->missing_since().has_value();
+  if (disks_) missing_ = disks_->missing_since().has_value();
   replica_.reset();
   disks_.reset();
   seen_.clear();

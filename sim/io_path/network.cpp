@@ -28,6 +28,7 @@ std::string kind_of(const cluster::State& state, const peer::Message& message) {
   if (const auto* request = std::get_if<peer::ObjectRequest>(&message)) return kind_of(state, *request);
   if (const auto* forwarded = std::get_if<peer::GatewayRequest>(&message))
     return "forward " + std::to_string(static_cast<int>(forwarded->op));
+  if (std::holds_alternative<peer::GatewayReply>(message)) return "forward reply";
   return "message " + std::to_string(message.index());
 }
 
@@ -60,7 +61,16 @@ std::string describe(const Packet& packet) {
   return text + "message " + std::to_string(packet.message.index());
 }
 
-void Network::send(Packet&& packet, std::string_view kind) {
+void Network::begin_episode() {
+  rarity_.fade();
+  slow_ = context_.one_in(2) ? context_.below(held_.size()) : 0;
+  if (context_.plan.retries && context_.now >= jam_.until) {
+    jam_ = {"forward reply", context_.below(held_.size()), 0, true};
+    jam_.until = context_.now + context_.random.below(seconds(10));
+  }
+}
+
+void Network::send(Packet&& packet, const std::string& kind) {
   const Plan& plan = context_.plan;
   TraceHash picked;
   picked.fold(salt_);
@@ -69,7 +79,15 @@ void Network::send(Packet&& packet, std::string_view kind) {
   const auto strikes = [&](bool planned, unsigned shift) {
     return planned && !context_.calm && context_.one_in((picked.value() >> shift) % 8 == 0 ? 3 : 100);
   };
-  if (strikes(plan.losses, 0)) return context_.trace("net", [&] { return "lost: " + describe(packet); });
+  if (plan.jams && !context_.calm && context_.now >= jam_.until && context_.one_in(8 * rarity_.count(kind))) {
+    jam_ = {kind, packet.to, context_.now + context_.some_time(seconds(12))};
+    jam_.loses = context_.one_in(3);
+  }
+  const bool jammed = context_.now < jam_.until && (packet.to == jam_.to || jam_.to == 0) && kind == jam_.kind;
+  if (packet.to == slow_ && !context_.calm) packet.not_before = context_.now + 1;
+  if (jammed) packet.not_before = jam_.until;
+  if ((jammed && jam_.loses) || strikes(plan.losses, 0))
+    return context_.trace("net", [&] { return "lost: " + describe(packet); });
   if (strikes(plan.repeats, 8))
     packets_.emplace_back(packet).not_before = context_.one_in(3) ? 0 : context_.now + context_.some_time(seconds(10));
   if (strikes(plan.delays, 16)) packet.not_before = context_.now + context_.some_time(seconds(6));
@@ -88,7 +106,7 @@ std::size_t Network::count_ready() {
 
 Packet Network::take(std::size_t number) {
   std::size_t at = ready_[number];
-  if (!context_.plan.reorders)
+  if (!context_.plan.reorders || context_.calm)
     at = *std::ranges::find_if(ready_, [&](std::size_t i) {
       return packets_[i].from == packets_[at].from && packets_[i].to == packets_[at].to;
     });

@@ -1,5 +1,5 @@
 // The messages between nodes. Each reaches the process that it was sent to, or nobody. It may be overtaken, delayed for
-// seconds, lost or repeated. A run picks a few kinds of message to which that happens often.
+// seconds, lost or repeated. A run picks a few kinds of message to which that happens often. In a jam, all messages of one kind to one node are held or lost for a while.
 #pragma once
 #include <set>
 
@@ -30,7 +30,8 @@ class Network {
  public:
   explicit Network(Context& context) : context_(context) {}
 
-  void send(Packet&& packet, std::string_view kind);
+  void begin_episode();
+  void send(Packet&& packet, const std::string& kind);
   // The number of packets that can arrive now. `take` removes one of them, and must follow directly.
   std::size_t count_ready();
   Packet take(std::size_t number);
@@ -45,7 +46,17 @@ class Network {
     Time incoming = 0, outgoing = 0;  // until then
   };
 
+  struct Jam {
+    std::string kind;
+    NodeId to = 0;
+    Time until = 0;
+    bool loses = false;
+  };
+
   Context& context_;
+  Jam jam_;
+  Rarity rarity_;
+  NodeId slow_ = 0;                                    // its messages wait for the next tick
   const std::uint64_t salt_ = context_.random.next();  // picks the kinds
   std::vector<Packet> packets_;
   std::vector<std::size_t> ready_;

@@ -13,22 +13,24 @@ Operator::Operator(Context& context, Cluster& cluster, Guests& guests)
   if (plan.deletions) actions_.push_back(&Operator::delete_some);
   if (plan.flattens) actions_.push_back(&Operator::flatten);
   if (plan.conversions || plan.cancels) actions_.push_back(&Operator::convert);
-  if (plan.handovers) actions_.push_back(&Operator::hand_over);
+  if (plan.handovers || plan.retries) actions_.push_back(&Operator::hand_over);
   if (plan.locks) actions_.push_back(&Operator::change_lock);
 }
 
 void Operator::begin_episode() {
   if (actions_.empty()) return;
-  left_ = context_.below(context_.plan.cancels || context_.plan.locks ? 4 : 3);
-  steps_ = 1 + context_.below(60);
+  left_ = context_.below(context_.plan.cancels || context_.plan.locks || context_.plan.retries ? 5 : 3);
+  steps_ = 1 + context_.below(100);
+  events_.fade();
 }
 
 void Operator::on_event(const std::string& kind, NodeId, NodeId) {
-  if (left_ > 0 && steps_ == 0 && context_.one_in(8 + 8 * seen_[kind]++)) steps_ = 1 + context_.below(8);
+  if (left_ > 0 && steps_ == 0 && context_.one_in(8 * events_.count(kind))) steps_ = 1 + context_.below(8);
 }
 
 void Operator::step() {
-  if (context_.calm || left_ == 0 || steps_ == 0 || --steps_ > 0) return;
+  if (context_.calm || left_ == 0 || steps_ == 0) return;
+  if (--steps_ > 0) return;
   --left_;
   Image& image = *guests_.some_image([](const Image& each) { return !each.is_snapshot(); });
   (this->*context_.pick(actions_))(image);

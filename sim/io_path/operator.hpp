@@ -33,9 +33,9 @@ class Operator final : public Observer {
   Cluster& cluster_;
   Guests& guests_;
   std::vector<Action> actions_;
-  std::uint32_t left_ = 0;                     // actions of this episode
-  std::uint32_t steps_ = 0;                    // until the next one; 0: it waits for an event
-  std::map<std::string, std::uint32_t> seen_;  // events, by kind
+  std::uint32_t left_ = 0;   // actions of this episode
+  std::uint32_t steps_ = 0;  // until the next one; 0: it waits for an event
+  Rarity events_;
 };
 
 }  // namespace sd::sim::io_path

@@ -10,14 +10,43 @@ void OwnerChecker::on_sent(const Host& from, const Packet& packet) {
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (!request) return;
   if (request->asker == peer::Asker::collector && request->op == ObjectOp::collect) check_collection(from, *request);
-  if (request->asker == peer::Asker::owner && is_change(*request)) check_write(from, packet.to, *request);
+  if (request->asker != peer::Asker::owner) return;
+  if (is_change(*request)) check_write(from, packet.to, *request);
+  if (request->op == ObjectOp::read) check_read(from, packet.to, *request);
+  if (request->op == ObjectOp::query)
+    for (auto& [version, write] : writes_[request->oid]) write.peered = true;
+}
+
+void OwnerChecker::on_committed(const cluster::CommandBody&) {
+  for (const auto& [vid, vdi] : cluster_.state().vdis)
+    for (const Host& at : cluster_.hosts)
+      if (at.alive() && at.id != vdi.owner && !vdi.deleting && at.gateway->serves(vid) &&
+          at.state.find(vid)->known_as == vdi.known_as && at.state.find(vid)->created_index == vdi.created_index)
+        context_.fail(at.name() + " still serves " + vdi.full_name() + ", which has another owner");
+}
+
+void OwnerChecker::check_read(const Host& from, NodeId to, const peer::ObjectRequest& request) {
+  if (!request.oid.is_data() || request.blocks || !reads_.emplace(request.oid, request.generation, request.id).second)
+    return;
+  const auto fail = [&](const std::string& what) {
+    context_.fail(what + ": " + describe(Packet{from.id, to, request}));
+  };
+  if (!from.serving && request.strip == 0) fail("a read begins without a lease");
+  for (const auto& [version, write] : writes_[request.oid]) {
+    if (write.peered || version.log_index() != request.generation || write.taken_by == write.sent_to ||
+        !write.ranges.contains(request.strip))
+      continue;
+    const auto [offset, length] = write.ranges.at(request.strip);
+    if (offset < request.offset + request.length && request.offset < offset + length)
+      fail("a read passes the write of version " + describe(version));
+  }
 }
 
 void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRequest& request) {
   const auto fail = [&](const std::string& what) {
     context_.fail(what + ": " + describe(Packet{from.id, to, request}));
   };
-  const auto [at, is_new] = writes_.try_emplace({request.oid, request.version});
+  const auto [at, is_new] = writes_[request.oid].try_emplace(request.version);
   Write& write = at->second;
   if (is_new) write.origin = request.origin;
   write.sent_to.insert(to);
@@ -28,25 +57,24 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
   if (!is_new || request.origin == Origin{} || !vdi) return;
   write.minimum = cluster::min_replicas(from.state, *vdi);
   if (vdi->sealed && !vdi->unflushed) fail("a guest writes to a sealed snapshot");
-  for (const Host& other : cluster_.hosts)
-    if (from.serving && other.alive() && &other != &from && other.gateway->serves(vdi->vid) &&
-        other.state.find(vdi->vid)->created_index == vdi->created_index)
-      fail(other.name() + " serves the VDI too");
-  for (const auto& [key, earlier] : writes_)
-    if (earlier.origin == write.origin && key.first.index() == request.oid.index() && request.op == ObjectOp::write &&
-        !earlier.may_be_lost && earlier.taken_by == earlier.sent_to)
-      fail("version " + describe(key.second) + " of " + to_string(key.first) + " is applied again");
+  if (request.op != ObjectOp::write || request.generation != cluster_.state().generation(request.vid)) return;
+  const Write* earlier = std::exchange(attempts_[{request.origin, request.oid.index()}], &write);
+  if (earlier && earlier->taken_by == earlier->sent_to) fail("a write is applied again");
 }
 
 void OwnerChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
   if (!is_change(arrival.request) || reply.status != Status::ok) return;
-  Write& write = writes_[{arrival.request.oid, arrival.request.version}];
-  write.taken_by.insert(at.id);
-  if (write.sent_to.size() < write.minimum) context_.fail("a write has fewer replicas than the minimum");
+  // A replica holds a prefix of the writes.
+  const Version taken = arrival.request.version;
+  for (auto& [version, write] : writes_[arrival.request.oid]) {
+    if (version.generation != taken.generation || version > taken) continue;
+    write.taken_by.insert(at.id);
+    if (write.sent_to.size() < write.minimum) context_.fail("a write has fewer replicas than the minimum");
+  }
 }
 
 void OwnerChecker::on_stopped(const Host&, bool power) {
-  for (auto& [key, write] : writes_) write.may_be_lost = write.may_be_lost || power;
+  if (power) attempts_.clear();
 }
 
 // Only a copy that belongs elsewhere is judged here. If a collector takes a needed object for an orphan, reads show it.

@@ -1,5 +1,5 @@
 // Checks what owners and collectors send, so that no further fault is needed to show a mistake:
-// - One node at a time serves a VDI.
+// - One node at a time serves a VDI. A read needs a lease, and waits for overlapping writes.
 // - A version names one write. It goes to no fewer replicas than the minimum, and a guest's never to a sealed snapshot.
 // - A guest's write that all its replicas have taken is not applied again, unless they may have lost it.
 // - A collector removes a misplaced copy only in a clean range, whose acting replicas have one.
@@ -18,18 +18,22 @@ class OwnerChecker final : public Observer {
     std::map<std::uint8_t, std::pair<std::uint32_t, std::uint32_t>> ranges;  // by strip
     std::set<NodeId> sent_to, taken_by;
     std::size_t minimum = 0;
-    bool may_be_lost = false;
+    bool peered = false;  // since it was sent
   };
 
   void on_sent(const Host& from, const Packet& packet) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_stopped(const Host& at, bool power) override;
+  void on_committed(const cluster::CommandBody& command) override;
+  void check_read(const Host& from, NodeId to, const peer::ObjectRequest& request);
   void check_write(const Host& from, NodeId to, const peer::ObjectRequest& request);
   void check_collection(const Host& from, const peer::ObjectRequest& request);
 
   Context& context_;
   Cluster& cluster_;
-  std::map<std::pair<Oid, Version>, Write> writes_;
+  std::map<Oid, std::map<Version, Write>> writes_;
+  std::map<std::pair<Origin, std::uint32_t>, const Write*> attempts_;  // the last for each object, since a power loss
+  std::set<std::tuple<Oid, std::uint64_t, std::uint64_t>> reads_;      // with generation and id
 };
 
 }  // namespace sd::sim::io_path

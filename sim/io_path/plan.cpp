@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
 
 namespace sd::sim::io_path {
 namespace planning {
@@ -16,7 +17,7 @@ struct Switch {
 };
 
 constexpr Switch switches[] = {
-    {"coded", &Plan::coded, Group::other, 35},
+    {"coded", &Plan::coded, Group::other, 28},
     {"extents", &Plan::extents, Group::other, 1},
     {"cache", &Plan::cache, Group::other, 25},
     {"min_copies", &Plan::min_copies, Group::other, 10},
@@ -33,14 +34,16 @@ constexpr Switch switches[] = {
     {"whole_trims", &Plan::whole_trims, Group::other, 35},
     {"ends", &Plan::ends, Group::other, 2},
     {"far", &Plan::far, Group::other, 5},
-    {"cleanup", &Plan::cleanup, Group::other, 25},
+    {"cleanup", &Plan::cleanup, Group::other, 20},
     {"reorders", &Plan::reorders, Group::other, 75},
     {"losses", &Plan::losses, Group::other, 25},
     {"repeats", &Plan::repeats, Group::other, 30},
-    {"delays", &Plan::delays, Group::other, 50},
+    {"delays", &Plan::delays, Group::other, 35},
+    {"jams", &Plan::jams, Group::other, 50},
+    {"retries", &Plan::retries, Group::other, 8},
     {"expels", &Plan::expels, Group::other, 25},
     {"long_absences", &Plan::long_absences, Group::other, 10},
-    {"strict", &Plan::strict, Group::other, 30},
+    {"strict", &Plan::strict, Group::other, 15},
     {"snapshots", &Plan::snapshots, Group::work, 4},
     {"deletions", &Plan::deletions, Group::work, 6},
     {"clones", &Plan::clones, Group::work, 2},
@@ -60,7 +63,7 @@ constexpr Switch switches[] = {
     {"drains", &Plan::drains, Group::fault, 3},
     {"sidelines", &Plan::sidelines, Group::fault, 2},
     {"lost_drives", &Plan::lost_drives, Group::fault, 2},
-    {"damage", &Plan::damage, Group::fault, 2},
+    {"damage", &Plan::damage, Group::fault, 3},
     {"full", &Plan::full, Group::fault, 2},
     {"tight", &Plan::tight, Group::fault, 2},
 };
@@ -71,6 +74,20 @@ constexpr std::pair<std::string_view, std::string_view> conflicts[] = {
     {"old_level", "sidelines"}, {"old_level", "min_copies"}, {"old_level", "long_absences"}, {"old_level", "cleanup"},
     {"damage", "single"},       {"damage", "conversions"},   {"damage", "cancels"},          {"damage", "flattens"},
     {"damage", "deletions"},    {"damage", "cleanup"},       {"single", "lost_drives"}};
+
+// Switches that belong to one mechanism. Drawn one by one, they would seldom meet.
+constexpr std::string_view themes[] = {
+    "retries kills short_memory small_limits trims whole_trims snapshots deletions",
+    "retries kills handovers conversions cancels jams",
+    "cuts power kills jams flushes cache expels",
+    "cuts kills all_power long_absences min_copies sidelines flushes",
+    "tight full cuts power drains expels repeats jams",
+    "deletions clones flattens trims whole_trims jams lags all_power",
+    "whole_trims repeats jams cuts power cleanup small_limits",
+    "damage drives coded kills checks repeats",
+    "lost_drives drives kills power cuts jams",
+    "handovers locks hangups cache lags cuts repeats jams",
+};
 
 std::string word_of(std::string_view name, bool on) { return std::string(name) + (on ? "=1" : "=0"); }
 bool has(const Words& words, std::string_view name, bool on) {
@@ -90,8 +107,15 @@ void turn_on(Plan& plan, Random& random, Group group, std::uint64_t count) {
 void draw_switches(Plan& plan, Random& random, const Words& words) {
   for (const Switch& each : switches)
     if (each.group == Group::other) plan.*each.field = random.below(100) < each.weight;
-  turn_on(plan, random, Group::work, random.below(3));
-  turn_on(plan, random, Group::fault, std::array{1U, 1U, 2U, 2U, 2U, 3U, 3U, 6U}[random.below(8)]);
+  if (random.below(3) == 0) {
+    turn_on(plan, random, Group::work, random.below(3));
+    turn_on(plan, random, Group::fault, std::array{1U, 1U, 2U, 2U, 2U, 3U, 3U, 6U}[random.below(8)]);
+  } else {
+    for (const auto name : std::views::split(themes[random.below(std::size(themes))], ' '))
+      field_of(plan, std::string_view(name)) = random.below(3) != 0;
+    turn_on(plan, random, Group::work, random.below(4) / 3);
+    turn_on(plan, random, Group::fault, random.below(4) / 3);
+  }
   for (const Switch& each : switches)
     plan.*each.field = has(words, each.name, true) || (plan.*each.field && !has(words, each.name, false));
   for (const auto& [one, other] : conflicts)
@@ -131,15 +155,16 @@ Plan draw_plan(Random& random, const Words& words) {
   plan.members = std::max(3U, plan.redundancy.size() + std::max(below(3), plan.drains ? 1U : 0U));
   plan.gateways = below(2);
   plan.objects = {0, 1, 2};
-  plan.objects.resize(1 + below(3));
+  plan.objects.resize(std::max(1U, below(4)));
   if (plan.far) plan.objects.push_back(1024);
-  plan.episodes = 3 + below(8);
+  plan.episodes = 4 + below(10);
   plan.depth = std::array{1U, 3U, 6U, 12U}[below(4)];
   return plan;
 }
 
 std::vector<std::pair<std::string, bool>> switches_of(const Plan& plan) {
   std::vector<std::pair<std::string, bool>> all;
+  all.reserve(std::size(planning::switches));
   for (const planning::Switch& each : planning::switches) all.emplace_back(each.name, plan.*each.field);
   return all;
 }

@@ -32,7 +32,8 @@ struct Plan {
   bool cancels = false;    // of conversions
   bool cleanup = false;    // in the end all is deleted or trimmed, and its space must return
   // Single messages.
-  bool reorders = false, losses = false, repeats = false, delays = false;
+  bool reorders = false, losses = false, repeats = false, delays = false, jams = false;
+  bool retries = false;  // gateways miss replies for seconds, while VDIs change their owners
   // Nodes.
   bool kills = false, power = false, all_power = false, cuts = false, leases = false, hangups = false;
   bool stalls = false;  // of a node's incoming messages, or of its drives

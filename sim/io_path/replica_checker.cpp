@@ -17,7 +17,14 @@ void ReplicaChecker::fail(const Host& at, const Arrival& arrival, const std::str
 void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
   arrivals_ = arrival.number;
   if (at.member.store().missing_since())
+    lack_drives_.insert(at.id);
+  else if (lack_drives_.erase(at.id) > 0)
     for (auto& [oid, copy] : copies_[at.id]) copy = {{}, {}, false, arrivals_, copy.replacing};
+  // From then on, earlier writes are acknowledged as repeated ones.
+  Fence& fence = fences_[at.id][arrival.request.oid];
+  if (arrival.request.op == ObjectOp::pull ||
+      (is_change(arrival.request) && arrival.request.version.generation >= fence.generation))
+    fence.reported = std::max(fence.reported, arrival.request.version);
   if (!may_lower_version(arrival.request)) return;
   Copy& copy = copies_[at.id][arrival.request.oid];
   copy = {{}, {}, false, arrivals_, copy.replacing + 1};
@@ -30,7 +37,7 @@ void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const pe
   if (reply.status != Status::ok) return;
   check_fences(at, arrival, reply);
   if (request.op == ObjectOp::flush) return note_flush(at, arrival.number);
-  if (copy.replacing > 0 || arrival.number < copy.voided || at.member.store().missing_since()) return;
+  if (copy.replacing > 0 || arrival.number < copy.voided) return;
   if (is_change(request) || request.op == ObjectOp::pull) copy.acknowledged[arrivals_] = request.version;
   if (is_change(request) && request.fua) copy.durable = std::max(copy.durable, request.version);
   if (request.op == ObjectOp::exclude) {
@@ -47,14 +54,21 @@ void ReplicaChecker::check_fences(const Host& at, const Arrival& arrival, const 
   if (request.op == ObjectOp::query && request.version.generation > fence.generation && !reply.incomplete)
     fence = {request.version.generation, reply.newest()};
   if (request.op == ObjectOp::collect && request.previous.generation > fence.generation)
-    fence = {request.previous.generation, {}};
-  if (is_change(request) && request.version.generation < fence.generation && request.version > fence.reported)
+    fence = {request.previous.generation, {}, arrival.number};
+  if (is_change(request) && request.version.generation < fence.generation && request.version > fence.reported &&
+      arrival.number > fence.since)
     fail(at, arrival, "takes a write that a later round has fenced");
 }
 
 void ReplicaChecker::check_query(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
   const Copy& copy = copies_[at.id][arrival.request.oid];
   const cluster::Vdi* vdi = at.state.find(reply.vid);
+  // Without one of its drives, it must only not deny an object before that has been recovered.
+  const bool lacks_drive = at.member.store().missing_since().has_value();
+  if (lacks_drive
+          ? reply.exists || cluster::is_clean(at.state, cluster::default_pool, ObjectRange::of(arrival.request.oid))
+          : lack_drives_.contains(at.id))
+    return;
   Version least = copy.durable;
   for (const auto& [when, version] : copy.acknowledged)
     if (when < arrival.number) least = std::max(least, version);

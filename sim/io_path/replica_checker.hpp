@@ -23,6 +23,7 @@ class ReplicaChecker final : public Observer {
   struct Fence {
     std::uint64_t generation = 0;  // Version::generation
     Version reported;
+    std::uint64_t since = 0;  // Arrival::number. An earlier first write may pass a removal, and leaves an orphan
   };
 
   void on_arrived(const Host& at, const Arrival& arrival) override;
@@ -37,6 +38,7 @@ class ReplicaChecker final : public Observer {
   Context& context_;
   std::map<NodeId, std::map<Oid, Copy>> copies_;
   std::map<NodeId, std::map<Oid, Fence>> fences_;
+  std::set<NodeId> lack_drives_;
   std::uint64_t arrivals_ = 0;
   std::map<std::pair<NodeId, std::uint64_t>, std::uint64_t> surveys_;  // by leader and id: `arrivals_` at the start
 };

@@ -83,9 +83,12 @@ class Run {
 
   // Waits until all is done and stays so, because some work is retried after a pause. Then compares the copies.
   bool rest() {
-    const auto works = [](const Host& at) {
-      return at.member.busy() ||
-             (at.state.hidden().empty() ? at.gateway->next_deadline() != never : !at.gateway->reclaimed());
+    // Deleted snapshots and lost blocks keep a timer for as long as they exist.
+    const bool may_lose_blocks = context_.plan.damage && context_.plan.has_absences();
+    const auto works = [&](const Host& at) {
+      if (at.member.busy() || at.member.replica().under_way() > 0) return true;
+      if (!at.state.hidden().empty()) return !at.gateway->reclaimed();
+      return !may_lose_blocks && at.gateway->next_deadline() != never;
     };
     unsigned quiet = 0;
     const bool rests = await([&] {
@@ -93,7 +96,8 @@ class Run {
       if (what.empty() && (!cluster_.is_idle() || std::ranges::any_of(cluster_.hosts, works)))
         what = "a node still works";
       quiet = what.empty() ? quiet + 1 : 0;
-      return what.empty() && quiet < 4 ? "work begins again and again" : what;
+      const unsigned enough = may_lose_blocks || !cluster_.state().hidden().empty() ? 20 : 4;
+      return what.empty() && quiet < enough ? "work begins again and again" : what;
     });
     if (rests) copies_.compare_all(!context_.plan.damage);
     return !context_.violation;
@@ -113,13 +117,14 @@ class Run {
   void run_episode() {
     context_.calm = false;
     guests_.begin_burst();
+    cluster_.network.begin_episode();
     operator_.begin_episode();
     faults_.begin_episode();
     steps_per_tick_ = 16u << context_.below(5);
     const Time end =
         context_.now + milliseconds(200) + context_.some_time(seconds(context_.plan.long_absences ? 40 : 10));
     while (context_.now < end && !context_.violation) step();
-    if (context_.one_in(8)) rest();
+    if (context_.one_in(12)) rest();
   }
 
   bool read_all() {
@@ -130,6 +135,7 @@ class Run {
   // A check repairs all damage that has good copies.
   bool repair() {
     if (!context_.plan.damage || context_.plan.has_absences()) return true;
+    faults_.damage();
     guests_.send_to_each_vdi(Kind::check);
     if (!rest()) return false;
     copies_.compare_all(true);
@@ -154,11 +160,6 @@ class Run {
     if (!await([&] { return copies_.find_garbage(false); }, Violation::Class::leak)) return;
     operator_.delete_all_but_first();
     if (!rest() || !read_all()) return;
-    guests_.send_to_each_vdi(Kind::zero);
-    if (!await([&] { return cluster_.state().hidden().empty() ? unfinished() : "a deleted snapshot stays"; },
-               Violation::Class::leak))
-      return;
-    // An empty object that has shared pieces is looked at again only after a further trim.
     guests_.send_to_each_vdi(Kind::zero);
     if (finish() && await([&] { return copies_.find_garbage(true); }, Violation::Class::leak)) read_all();
   }

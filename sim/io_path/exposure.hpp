@@ -1,0 +1,53 @@
+// Tells whether a power loss may take a write for good: too few of its replicas have flushed it or kept their power.
+// Only then may guests lose unflushed writes.
+#pragma once
+#include "sim/io_path/cluster.hpp"
+
+namespace sd::sim::io_path {
+
+class Exposure final : public Observer {
+ public:
+  // Call it once for each power loss.
+  bool may_lose_writes(NodeId member) {
+    bool loses = false;
+    for (auto& [key, write] : writes_) {
+      if (write.unflushed.erase(member) == 0) continue;
+      write.holders.erase(member);
+      loses = loses || write.holders.size() < write.needed;
+    }
+    return loses;
+  }
+
+ private:
+  struct Write {
+    std::map<NodeId, std::uint64_t> holders;  // each with the last Arrival::number at its reply
+    std::set<NodeId> unflushed;
+    std::size_t needed = 1;
+  };
+
+  void on_arrived(const Host& at, const Arrival& arrival) override {
+    const peer::ObjectRequest& request = arrival.request;
+    arrivals_ = arrival.number;
+    if (!is_change(request) && request.op != ObjectOp::pull) return;
+    Write& write = writes_[{request.oid, request.version}];
+    write.unflushed.insert(at.id);
+    const cluster::Vdi* vdi = at.state.find(request.vid);
+    if (request.strip != 0) write.needed = vdi ? vdi->redundancy(request.oid).data : peer::max_strips;
+  }
+
+  void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override {
+    const peer::ObjectRequest& request = arrival.request;
+    if (reply.status != Status::ok) return;
+    if (is_change(request) || request.op == ObjectOp::pull)
+      writes_[{request.oid, request.version}].holders[at.id] = arrivals_;
+    if (request.op != ObjectOp::flush) return;
+    for (auto& [key, write] : writes_)
+      if (write.unflushed.contains(at.id) && write.holders.contains(at.id) && write.holders[at.id] < arrival.number)
+        write.unflushed.erase(at.id);
+  }
+
+  std::map<std::pair<Oid, Version>, Write> writes_;
+  std::uint64_t arrivals_ = 0;
+};
+
+}  // namespace sd::sim::io_path

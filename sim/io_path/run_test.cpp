@@ -1,0 +1,104 @@
+#include "sim/io_path/run.hpp"
+
+#include <gtest/gtest.h>
+#include <malloc.h>
+
+#include "core/base/planted_bug_test.hpp"
+
+namespace sd::sim::io_path {
+namespace run_test {
+
+Report run(std::uint64_t seed, const Words& words = {}, TraceSink* sink = nullptr) {
+  // Drives are large blocks of memory, and getting each from the system takes longer than the rest of a run.
+  mallopt(M_MMAP_THRESHOLD, 32 << 20);
+  mallopt(M_TRIM_THRESHOLD, 256 << 20);
+  return io_path::run_seed(seed, words, sink);
+}
+
+TEST(IoPathSeeds, KeepAllPromises) {
+#ifdef NDEBUG
+  constexpr std::uint64_t seeds = 120;
+#else
+  constexpr std::uint64_t seeds = 10;  // slow with sanitizers
+#endif
+  Report sum;
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    const Report report = run(seed);
+    ASSERT_EQ(report.what, "") << "seed " << seed;
+    EXPECT_EQ(report.inconclusive, 0u) << "seed " << seed;
+    sum.operations += report.operations;
+    sum.errors += report.errors;
+    sum.faults += report.faults;
+  }
+  EXPECT_GT(sum.operations, 50 * seeds);
+  EXPECT_LT(sum.errors, sum.operations / 10);
+  EXPECT_GT(sum.faults, 2 * seeds);
+}
+
+TEST(IoPathSeeds, AlsoOnExtentStores) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed)
+    EXPECT_EQ(run(seed, {"extents=1", "whole_trims=0"}).what, "") << "seed " << seed;
+}
+
+TEST(IoPathSeeds, AreTheSameWithATrace) {
+  struct Counter : TraceSink {
+    void line(Time, std::string_view, std::string_view) override { ++lines; }
+    std::size_t lines = 0;
+  } counter;
+  const std::uint64_t hash = run(2).hash;
+  EXPECT_EQ(run(2, {}, &counter).hash, hash);
+  EXPECT_GT(counter.lines, 0u);
+  EXPECT_NE(run(3).hash, hash);
+}
+
+TEST(IoPathWords, WinOverTheSeedUnlessTheyConflict) {
+  for (std::uint64_t seed = 1; seed <= 50; ++seed) {
+    const Plan plan = plan_of(seed, {"damage=1", "tight=1", "kills=0"});
+    EXPECT_TRUE(plan.damage && plan.tight);
+    EXPECT_FALSE(plan.kills || plan.single || plan.old_level);
+  }
+  EXPECT_EQ(check_words({"single=1", "damage=1"}), "damage=1 conflicts with single=1");
+  EXPECT_EQ(run(1, {"kills=2"}).outcome, Outcome::usage);
+}
+
+// Whether a bug is found does not depend on sanitizers, and looking for it takes them minutes.
+#if defined(SD_SIM_BUGS) && defined(NDEBUG)
+TEST(IoPathSeeds, CatchPlantedBugs) {
+  const RecordedBug bugs[] = {{SimBug::ack_before_all_members, 1},
+                              {SimBug::skip_flush, 1},
+                              {SimBug::skip_checksum, 3},
+                              {SimBug::skip_peering, 1},
+                              {SimBug::accept_version_gap, 1},
+                              {SimBug::journal_skip_replay, 1},
+                              {SimBug::apply_before_sync, 1},
+                              {SimBug::trim_keeps_data, 1},
+                              {SimBug::lose_index_entry, 1},
+                              {SimBug::flush_one_member, 1},
+                              {SimBug::delta_keeps_all, 1},
+                              {SimBug::keep_abandoned, 91},
+                              {SimBug::forward_with_fewer, 10},
+                              {SimBug::settle_before_flush, 3},
+                              {SimBug::stale_parity, 82},
+                              {SimBug::one_strip_for_two, 133},
+                              {SimBug::read_past_write, 1},
+                              {SimBug::mixed_rows, 20},
+                              {SimBug::copy_unflushed, 1},
+                              {SimBug::copy_partly, 1},
+                              {SimBug::copy_over_own, 1},
+                              {SimBug::release_shared, 1},
+                              {SimBug::punch_seen, 1},
+                              {SimBug::punch_unflushed, 35},
+                              {SimBug::move_before_flush, 8},
+                              {SimBug::write_while_moving, 8},
+                              {SimBug::collect_early, 2},
+                              {SimBug::fua_unsynced, 7},
+                              {SimBug::ignore_generation, 1},
+                              {SimBug::repeat_writes, 9},
+                              {SimBug::keep_trimmed, 4}};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run(seed).outcome != Outcome::ok; });
+}
+#endif
+
+}  // namespace run_test
+}  // namespace sd::sim::io_path
