@@ -56,7 +56,7 @@ class Faults final : public Observer {
   std::uint32_t left_ = 0, rarity_ = 1;  // of this episode
   std::optional<Aim> aim_;
   Exposure exposure_;
-  Time strips_differ_until_ = 0;  // see lose_drive
+  Time copies_differ_until_ = 0;  // see lose_drive
   std::set<NodeId> hurt_;         // members that may lack something, or not have it durably
   std::size_t spare_;             // the least of any VDI so far
 };

@@ -19,7 +19,7 @@ void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
   if (at.member.store().missing_since())
     lack_drives_.insert(at.id);
   else if (lack_drives_.erase(at.id) > 0)
-    for (auto& [oid, copy] : copies_[at.id]) copy = {{}, {}, false, arrivals_, copy.replacing};
+    for (auto& [oid, copy] : copies_[at.id]) copy = {{}, {}, 0, arrivals_, copy.replacing};
   // From then on, earlier writes are acknowledged as repeated ones.
   Fence& fence = fences_[at.id][arrival.request.oid];
   if (arrival.request.op == ObjectOp::pull ||
@@ -27,7 +27,7 @@ void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
     fence.reported = std::max(fence.reported, arrival.request.version);
   if (!may_lower_version(arrival.request)) return;
   Copy& copy = copies_[at.id][arrival.request.oid];
-  copy = {{}, {}, false, arrivals_, copy.replacing + 1};
+  copy = {{}, {}, 0, arrivals_, copy.replacing + 1};
 }
 
 void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
@@ -41,7 +41,7 @@ void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const pe
   if (is_change(request) || request.op == ObjectOp::pull) copy.acknowledged[arrivals_] = request.version;
   if (is_change(request) && request.fua) copy.durable = std::max(copy.durable, request.version);
   if (request.op == ObjectOp::exclude) {
-    copy.excluded = true;
+    copy.excluded_in = request.generation;
     copy.voided = arrivals_ + 1;
   }
   if (request.op == ObjectOp::query && !request.blocks) check_query(at, arrival, reply);
@@ -74,7 +74,8 @@ void ReplicaChecker::check_query(const Host& at, const Arrival& arrival, const p
     if (when < arrival.number) least = std::max(least, version);
   if (vdi && least.log_index() >= vdi->created_index && reply.newest() < least)
     fail(at, arrival, "has lost version " + describe(least));
-  if (copy.excluded && !reply.incomplete) fail(at, arrival, "has forgotten its exclusion");
+  if (vdi && copy.excluded_in >= vdi->created_index && !reply.incomplete)
+    fail(at, arrival, "has forgotten its exclusion");
 }
 
 void ReplicaChecker::note_flush(const Host& at, std::uint64_t arrived) {

@@ -16,9 +16,9 @@ class ReplicaChecker final : public Observer {
   struct Copy {
     std::map<std::uint64_t, Version> acknowledged;  // by the last Arrival::number at that time
     Version durable;
-    bool excluded = false;
-    std::uint64_t voided = 0;     // Arrival::number: earlier requests promise nothing
-    std::uint32_t replacing = 0;  // requests in flight that may lower the version
+    std::uint64_t excluded_in = 0;  // a generation; 0: it is not
+    std::uint64_t voided = 0;       // Arrival::number: earlier requests promise nothing
+    std::uint32_t replacing = 0;    // requests in flight that may lower the version
   };
   struct Fence {
     std::uint64_t generation = 0;  // Version::generation
