@@ -18,7 +18,7 @@ using options::Misuse;
 struct Raw {
   std::uint64_t seed = 0;
   std::string range, bugs, replay_file;
-  bool cluster = false, protection = false, disasters = false, common = false;
+  bool cluster = false, protection = false, disasters = false, io_path = false, common = false;
 };
 
 void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
@@ -28,6 +28,7 @@ void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
            "run one cluster: the default, except that --search and --measure use all simulators");
   app.flag("--protection", raw.protection, "run two clusters with a mirror, groups, schedules and the trash");
   app.flag("--disasters", raw.disasters, "exceed the redundancy, and let an operator follow the advice");
+  app.flag("--io-path", raw.io_path, "run only the I/O path, and reorder, lose and repeat single messages");
   app.option("--soak", args.soak_time,
              "run new seeds for this long (90s, 30m, 8h) and save each failure; --seed gives the "
              "first")
@@ -74,8 +75,9 @@ void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
       "key=value: nodes, gateways, copies, zones, vdis, guests, ops, depth, regions, chaos_ms, gap_ms, length_ms, "
       "final_power, check_every, data_strips, disks, loops, shards, disk_loss, cache_file, baselines, snapshots, "
       "datagrams, "
-      "extents, upgrade, upgrade_from, pools; faults=a,b or none; FAULT=1 or 0; mix=a,b. With --protection: faults, "
-      "chaos_ms, and SWITCH=1 or 0. With --disasters: SWITCH=1 or 0");
+      "extents, upgrade, upgrade_from, pools; faults=a,b or none; FAULT=1 or 0; mix=a,b; aims=a,b. With --protection: "
+      "faults, "
+      "chaos_ms, and SWITCH=1 or 0. With --disasters or --io-path: SWITCH=1 or 0");
 }
 
 void declare_search(options::CommandLine& app, Arguments& args) {
@@ -92,7 +94,8 @@ void declare_search(options::CommandLine& app, Arguments& args) {
 void choose_simulator(const Raw& raw, Arguments& args) {
   for (const auto& [given, id] : {std::pair{raw.cluster, SimulatorId::cluster},
                                   {raw.protection, SimulatorId::protection},
-                                  {raw.disasters, SimulatorId::disasters}}) {
+                                  {raw.disasters, SimulatorId::disasters},
+                                  {raw.io_path, SimulatorId::io_path}}) {
     if (given && args.named_simulator) throw Misuse("choose one simulator");
     if (given) args.named_simulator = args.batch.simulator = id;
   }
@@ -150,6 +153,7 @@ void check_combination(const Arguments& args) {
       {!one_cluster && (args.pairs || has_decisions),
        "only the simulator of one cluster takes decision files or --pairs"},
       {args.probes && !one_cluster && simulator != SimulatorId::protection, "this simulator takes no --probes"},
+      {args.bugs && simulator == SimulatorId::io_path, "--io-path takes --bug or --measure, but not --bugs"},
       {has_decisions && !args.batch.branches.empty(), "a run with branches takes no decision files"},
       {(args.keep || args.shrink) && (args.seeds || soaks || hunts || measures),
        "--keep and --shrink take one run: give --seed or --replay"},

@@ -8,7 +8,7 @@
 
 namespace sd::sim {
 
-enum class SimulatorId : std::uint8_t { cluster, protection, disasters };
+enum class SimulatorId : std::uint8_t { cluster, protection, disasters, io_path };
 
 struct SimulatorInfo {
   using Words = std::vector<std::string>;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/branching.hpp"
 #include "sim/io_path/copies.hpp"
 #include "sim/io_path/durability.hpp"
 #include "sim/io_path/faults.hpp"
@@ -33,6 +34,7 @@ class Run {
  private:
   // True if time has passed.
   bool step() {
+    if (const auto seed = Branching::on_step()) context_.random = Random(*seed);
     copies_.step();
     faults_.step(false);
     operator_.step();
