@@ -102,6 +102,7 @@
   X(adopt_unwritten, "a decision is not written down although a member that is not made equal lacks it")              \
   X(keep_orphans, "an object begins although members hold one of its name that no index names")                       \
   X(await_dropped_commit, "an object waits for a version that one strip has committed and a later peering dropped")   \
+  X(commit_on_few_strips, "peering commits an unacknowledged write that leaves intact strips useless")                \
   X(forward_with_fewer, "a write that fewer members hold than there are data strips is rolled forward")               \
   X(settle_before_flush, "strips make a version their own before all have it for good")                               \
   X(decode_mixed, "a strip is rebuilt from strips of whatever version they are")                                      \
@@ -166,6 +167,8 @@
   X(check_compares_nothing, "a check of a disk takes copies for equal whose checksums are right")                     \
   X(old_copy_outranks_marker, "the copy on a drive that is taken back replaces a later exclusion marker")             \
   X(move_ignores_damage, "a move between drives that meets a damaged block is only retried")                          \
+  X(move_repairs_for_ever, "a move between drives waits for the repair of an outdated strip")                         \
+  X(restart_renews_drive_loss, "after a restart, a lost drive counts against ranges that were clean without it")      \
   X(search_for_lost_blocks, "a replica searches for blocks that are recorded as lost")                                \
   X(overwrite_returned_copy,                                                                                          \
     "recovery overwrites the copy of a node or drive that returns after it was declared lost")                        \
@@ -349,6 +352,7 @@
   X(mapped_write_fails_when_full, "a client that asked to wait for free space gets ENOSPC")                           \
   X(disconnect_without_flush, "writes stay unflushed after a clean NBD disconnect")                                   \
   X(ignore_journal_marks, "a drive that was restored from an image of its running node covers an epoch")              \
+  X(outdated_mark_stays, "a restored drive that has recovered counts as outdated again at the next start")            \
   X(trust_damaged_journal, "a replica that has lost flushed writes with its journal covers an epoch")                 \
   X(exclusion_looks_interrupted, "the marker of an excluded replica passes for an interrupted copy")                  \
   X(flush_unconfirmed, "damage to the last flushed batch of a journal looks like a torn write")                       \
@@ -397,7 +401,7 @@
   X(retried_entry_is_done, "an index entry whose retry is in flight does not count as pending cleanup")               \
   X(lease_after_stop, "a node that has decided to stop still takes a lease")                                          \
   X(scan_retries_at_once, "the recovery scan retries an unusable index page without a pause")                         \
-  X(verify_removed_object, "a check reads the strips of a removed object for ever, and blocks its writes")            \
+  X(verify_removed_object, "a check reads the strips of a removed object for ever")                                   \
   X(evict_under_removal, "an object leaves the owner's table while its removal is checked")                           \
   X(keep_former_damage, "an owner remembers the damage of a node that is no longer a replica")                        \
   X(cached_new_extents, "a new extent store reads its first block from the page cache after a failed sync")           \

@@ -56,10 +56,21 @@ bool Context::is_newer_than_lost_drives(Vid vid) const {
          vdi->created_index > std::min(reported->second, state.declared_at);
 }
 
+// After a restart the node no longer knows the log index of a loss. But it did not lose a redundant drive while it was the
+// only replica, and it knows the last process that had any other lost drive. So this clean period began after all losses.
+static bool was_clean_alone_since_losses(const Context& context, const cluster::Placement::Period& clean, Oid oid) {
+  const std::size_t copies = context.redundancy(oid).size();
+  const Incarnation then = clean.incarnation(context.self);
+  return clean.ring.locate(oid, copies).size() > 1 && clean.acting(oid, copies) == ActingSet{context.self} &&
+         then != cluster::RingMember::assumed && starts_of(then) > starts_of(context.store.missing_alone()) &&
+         clean.record.log_index > *context.store.missing_since() && !SD_BUG(restart_renews_drive_loss);
+}
+
 bool Context::may_have_lost(Oid oid) const {
   if (!store.missing_since() || is_newer_than_lost_drives(oid.vid())) return false;
   const auto history = placement.of(state, oid.vid()).history(state, oid);
-  return history.empty() || !ends_drive_loss(history.front());
+  return history.empty() ||
+         !(ends_drive_loss(history.front()) || was_clean_alone_since_losses(*this, history.front(), oid));
 }
 
 // A process that has lost a drive knows when. A later one knows that an object was clean before the loss, unless the

@@ -361,8 +361,11 @@ void Replica::act(std::uint64_t id, Copying::Next next) {
   Reply reply = context_.reply_to(ended.request(), next.status, next.info);
   reply.read = ended.blocks_read();
   if (ended.request().op == Request::Op::repair) reply.chunks = ended.chunks_read();
+  // The other strips never fit an outdated one, so a search that has timed out counts as a try.
+  const bool searched_in_vain =
+      next.status == Status::unavailable && reply.read.damaged > 0 && !SD_BUG(move_repairs_for_ever);
   if (ended.request().op == Request::Op::repair && ended.request().asker == peer::Asker::member &&
-      (next.status == Status::ok || next.status == Status::damaged))
+      (next.status == Status::ok || next.status == Status::damaged || searched_in_vain))
     context_.store.mover().on_repaired(ended.request().oid, reply.read.damaged > 0);
   reply.digest = ended.digest();
   context_.answer(ended.from(), std::move(reply));

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/replication/notes.hpp"
 
 namespace sd::replication {
@@ -127,6 +127,24 @@ TEST_F(ObjectLogTest, AReadThatMayShowAWriteUnderWayWaitsForIt) {
   EXPECT_TRUE(read_that_is_overtaken_ends(2, 0)) << "this is what the test is to notice";
   planted_bug = SimBug::count;
 #endif
+}
+
+// Each replica would reply that it has no strip, and that would start the next peering and the same read.
+TEST_F(ObjectLogTest, TheStripsOfARemovedObjectAreNotCompared) {
+  context.code.emplace(ec::EcPolicy{2, 1});
+  std::uint32_t index = 0;
+  expect_only_bug_breaks(SimBug::verify_removed_object, [&] {
+    Object& object = ready_object(index++);
+    object.redundancy = {2, 1};
+    object.acting = {1, 2, 3};
+    object.strips = {1, 2, 3};
+    Op op;
+    op.kind = Op::Kind::verify;
+    op.length = limits::block_size;
+    const std::uint64_t id = context.ops.insert(std::move(op));
+    log.enqueue(object, id);
+    return requests.empty() && !context.ops.find(id);
+  });
 }
 
 TEST_F(ObjectLogTest, UnpeeredObjectsAreForgottenWhenThereAreTooMany) {

@@ -82,9 +82,11 @@ std::vector<NodeId> CopyChecker::compare_versions(Oid oid, bool at_rest) {
     const bool is_new = reply.newest().log_index() >= period_;
     const bool is_unsure = reply.blind_through != 0 && reply.version == Version{};  // until it has applied the mark
     if (!at_rest && (reply.status != Status::ok || is_new || is_unsure)) return {};
+    // An earlier generation may leave a durable write pending, until the replica needs its space.
+    const bool is_overdue =
+        at_rest && !reply.pending.empty() && reply.newest().log_index() >= cluster_.state().generation(oid.vid());
     const std::string version = describe(reply.newest()) + (reply.exists ? "" : " absent") +
-                                (reply.incomplete ? " incomplete" : "") +
-                                (at_rest && !reply.pending.empty() ? " pending" : "");
+                                (reply.incomplete ? " incomplete" : "") + (is_overdue ? " pending" : "");
     versions.insert(version);
     all += " " + version + " at node" + std::to_string(id);
     if (reply.exists && !holders.emplace(reply.strip != 0 ? reply.strip : id, id).second) has_double = true;

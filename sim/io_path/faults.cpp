@@ -165,11 +165,10 @@ bool Faults::sideline(Host& at) {
 void Faults::on_sent(const Host&, const Packet& packet) {
   const bool may_stop = context_.plan.kills || context_.plan.power || context_.plan.all_power;
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
-  if (request && (request->strip != 0 || may_stop) && (request->drop || request->op == ObjectOp::pull))
-    copies_differ_until_ = context_.now + seconds(7);
+  if (request && may_stop && request->op == ObjectOp::pull) copies_differ_until_ = context_.now + seconds(7);
 }
 
-// Only while all other members have everything. That is not so while peering rebuilds strips, even in a clean epoch: it may have committed a write that only as many strips hold as the code needs. And a stop can interrupt a copy.
+// Only while all other members have everything. A stop that interrupts a copy would be a second loss.
 bool Faults::lose_drive(Host& at) {
   if (context_.now < copies_differ_until_) return false;
   if (!at.stores() || !cluster_.is_whole() || !hurt_.empty() || !at.member.lose_disk(context_.now, at.state.applied))

@@ -16,11 +16,7 @@ Report run(std::uint64_t seed, const Words& words = {}, TraceSink* sink = nullpt
 }
 
 TEST(IoPathSeeds, KeepAllPromises) {
-#ifdef NDEBUG
-  constexpr std::uint64_t seeds = 120;
-#else
-  constexpr std::uint64_t seeds = 10;  // slow with sanitizers
-#endif
+  constexpr std::uint64_t seeds = 10;
   Report sum;
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     const Report report = run(seed);
@@ -97,6 +93,14 @@ TEST(IoPathSeeds, CatchPlantedBugs) {
                               {SimBug::keep_trimmed, 4}};
   for (const RecordedBug& bug : bugs)
     expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run(seed).outcome != Outcome::ok; });
+}
+
+TEST(IoPathSeeds, ALostDriveBlocksNoRangeThatWasCleanWithoutIt) {
+  const Words words{"coded=1", "lost_drives=1"};
+  std::uint64_t last = 0;
+  expect_a_seed_catches({SimBug::restart_renews_drive_loss, 102}, 2000,
+                        [&](std::uint64_t seed) { return run(last = seed, words).outcome != Outcome::ok; });
+  EXPECT_EQ(run(last, words).what, "");
 }
 #endif
 

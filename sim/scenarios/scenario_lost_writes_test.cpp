@@ -147,6 +147,26 @@ TEST(RestoredImage, OfARunningNodeUndoesNoFlushedWrite) {
   EXPECT_EQ(with_a_restored_image({.nodes = 4, .copies = 2, .data_strips = 2}), "");
 }
 
+TEST(RestoredImage, ThatHasRecoveredIsAWitnessAfterTheNextRestart) {
+  expect_only_with_bug(SimBug::outdated_mark_stays, [] {
+    Scenario s({.copies = 2, .gateways = 1});
+    const auto old = s.disk(1).image();
+    for (int i = 0; i < 50; ++i) EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+    EXPECT_EQ(s.flush(0), Answer::ok);
+    s.run(seconds(13));
+    s.cut_power({1});
+    s.disk(1).restore_drive(*old, 0);
+    s.start({1});
+    EXPECT_TRUE(s.until([&] { return s.status(1).lost_writes; }));
+    EXPECT_TRUE(s.until([&] { return s.redundant() && !s.status(1).lost_writes; }));
+    s.run(seconds(1));
+    s.power_off_all();
+    s.start({1, 2});
+    s.run(beyond_patience);
+    return s.read(2, 0, 8) == Answer::ok ? s.settle() : "the recovered copy does not count";
+  });
+}
+
 TEST(DamagedBlock, OfTheClusterLogStopsNoNode) {
   for (const Damage how : all_damage) {
     Scenario s({.objects = objects});

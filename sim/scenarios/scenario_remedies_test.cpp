@@ -225,5 +225,24 @@ TEST(DriveDrain, RepairsABadBlockOrMovesItAsLost) {
   EXPECT_EQ(unplug_with_a_bad_block(1, false), "");
 }
 
+TEST(DriveDrain, MovesADamagedStripThatTheOthersHaveOutdated) {
+  expect_only_with_bug(SimBug::move_repairs_for_ever, [] {
+    Scenario s({.nodes = 4, .copies = 3, .data_strips = 2, .disks = 2, .objects = objects, .tune = keep_drives_roomy});
+    fill(s);
+    s.machine(0).order(cluster::SwitchRecovery{false});
+    s.stop({2});
+    fill(s);
+    for (const SimDisk::GuestPage& page : s.disk(2).guest_pages()) s.disk(2).damage(page, false);
+    s.start({2});
+    EXPECT_TRUE(s.until([&] { return s.serves(2); }));
+    EXPECT_EQ(s.order(client::NodeDiskChange{NodeMachine::drive_path(1), client::DiskChange::unplug}, 2), "");
+    if (!s.until([&] { return s.machine(2).disks_in_use().size() == 1; })) return std::string("the drive stays");
+    s.machine(0).order(cluster::SwitchRecovery{true});
+    EXPECT_TRUE(s.until([&] { return s.redundant(); }));
+    s.kill({0});
+    return s.read_all(2) ? s.trouble() : "the strips were not rebuilt";
+  });
+}
+
 }  // namespace scenario_remedies_test
 }  // namespace sd::sim

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <ranges>
 
-#include "sim/operators/admin.hpp"
 #include "sim/scenarios/scenario.hpp"
 #include "sim/with_bug_test.hpp"
 
@@ -46,20 +45,6 @@ std::uint64_t syncs(Scenario& s) {
   std::uint64_t sum = 0;
   for (const auto& machine : s.world().nodes) sum += machine->disk.stats().syncs;
   return sum;
-}
-
-TEST(TrimmedObject, ThatIsRemovedWhileItsStripsAreComparedTakesWritesAgain) {
-  expect_only_with_bug(SimBug::verify_removed_object, [] {
-    Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});
-    for (std::uint64_t at = 0; at < object; at += object / 32) EXPECT_EQ(s.write(0, at, 8), Answer::ok);
-    s.machine(0).order(cluster::SetThrottle{{512u << 10, 512u << 10}});  // the comparison then takes 12 s
-    s.run(seconds(1));
-    s.world().admin->order(client::VdiCheck{"vol0", 0}, 0);
-    s.run(seconds(2));
-    EXPECT_EQ(s.trim(0, 0, whole), Answer::ok);
-    s.run(seconds(5));
-    return s.wait(s.ask(OpClass::write, 0, 0, 8), seconds(1)) == Answer::ok ? s.settle() : "the write hangs";
-  });
 }
 
 TEST(TrimmedObject, StaysZerosWhenTheVdiReusesTheNumberOfItsTombstonesFormerEntry) {
@@ -347,6 +332,23 @@ TEST(TrimBugs, AreCaught) {
 #endif
 
 TEST(TrimmedObject, IsNotStoredInTheEnd) { EXPECT_EQ(trim_and_rest(), ""); }
+
+TEST(AfterASnapshot, AnEmptiedCodedObjectIsRemovedOnceTheSnapshotIsGone) {
+  expect_only_with_bug(SimBug::keep_once_shared, []() -> std::string {
+    Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});
+    const Vid snapshot = s.state(0).find("vol0")->vid;
+    EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+    EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", "s"}), "");
+    EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+    EXPECT_EQ(s.order(client::VdiDelete{"vol0@s"}), "");
+    EXPECT_TRUE(s.until([&] { return !s.state(0).find(snapshot); }));
+    const Oid oid = Oid::data(s.state(0).find("vol0")->vid, 0);
+    const auto is_stored = [&] { return std::ranges::count(s.machine(0).disk.files(), oid.value, &FileId::id) > 0; };
+    EXPECT_TRUE(s.until(is_stored));
+    EXPECT_EQ(s.trim(0, 0, Scenario::object), Answer::ok);
+    return s.until([&] { return !is_stored(); }, seconds(15)) ? s.settle() : "the object stays";
+  });
+}
 
 }  // namespace scenario_trim_test
 }  // namespace sd::sim

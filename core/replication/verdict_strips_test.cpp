@@ -1,0 +1,38 @@
+// Verdicts on erasure-coded objects that a planted bug changes. testdata/strips.txt has the worked examples.
+#include <gtest/gtest.h>
+
+#include "core/base/planted_bug_test.hpp"
+#include "core/replication/verdict.hpp"
+
+namespace sd::replication {
+namespace verdict_strips_test {
+
+TEST(AnInterruptedCommit, IsUndoneUnlessAReplicaHasLostState) {
+  const Version kept{Version::generation_of(10, 0), 7}, dropped{kept.generation, 8};
+  Question question;
+  question.redundancy = {2, 1};
+  question.acting = question.places = {1, 2, 3};
+  question.periods = {{10, {1, 2, 3}, {1}, {}}, {20, {2, 3}, {}, {}}, {30, {1, 2, 3}, {}, {}}};
+  question.answers = {{1, dropped, false, 1}, {2, kept, false, 2}, {3, kept, false, 3}};
+  expect_only_bug_breaks(SimBug::await_dropped_commit, [&] {
+    const Verdict verdict = judge(question);
+    return verdict.outcome == Verdict::Outcome::decided && verdict.winner == kept && verdict.laggards == ActingSet{1};
+  });
+  question.answers[1].blind_through = 20;
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
+}
+
+TEST(AnUnacknowledgedWrite, CostsNoIntactStrip) {
+  const Version old{Version::generation_of(10, 0), 7}, pending{old.generation, 8};
+  Question question;
+  question.redundancy = {4, 2};
+  question.acting = question.places = {1, 2, 3, 4, 5, 6};
+  question.periods = {{10, question.acting, {}, {}}};
+  for (std::uint8_t strip = 1; strip <= 6; ++strip)
+    question.answers.push_back(strip <= 4 ? Answer{strip, pending, false, strip, {old}}
+                                          : Answer{strip, old, false, strip});
+  expect_only_bug_breaks(SimBug::commit_on_few_strips, [&] { return judge(question).holders == question.acting; });
+}
+
+}  // namespace verdict_strips_test
+}  // namespace sd::replication
