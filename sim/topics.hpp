@@ -41,7 +41,8 @@ inline constexpr Topic topics[] = {
   {3, "operates=1", "crash power_all clog reset partition"},
   {3, "trims=1", "crash power_all clog reset"},
   // Clients
-  {3, "holders=1 guests=2 readers=0 reconnect=1", "clog clog clog pause partition guest_cut"},
+  {2, "holders=1 guests=2 readers=0 reconnect=1", "clog clog clog pause partition guest_cut"},
+  {1, "holders=1 guests=3 readers=0 depth=16 burst=16 ops=300 regions=0+16 aims=request,proposal chaos_ms=8000", "clog"},
   {2, "holders=1 registers=1 guests=2 readers=0", "reconnect clog clog pause"},
   {2, "vhost=1 depth=16 burst=16 ops=200 aims=acknowledgement gap_ms=100 length_ms=100", "crash crash power_storage"},
   {2, "vhost=1 holders=1 guests=2 readers=0 depth=16 burst=16 ops=300 latency_max=8000000 length_ms=100",

@@ -91,7 +91,9 @@ constexpr Steering of_one_cluster[] = {
     {SimBug::stale_exports, "operates=1 faults=partition,lone_owner guests=3 chaos_ms=10000"},
     {SimBug::tail_before_slots, "journal_bytes=1048576 max_dirty_bytes=524288"},
     {SimBug::tail_before_super, "journal_bytes=1048576 max_dirty_bytes=524288"},
-    {SimBug::take_fenced_writes, "holders=1 guests=2 registers=0 depth=16 faults=partition,pause chaos_ms=8000"},
+    {SimBug::take_fenced_writes,
+     "holders=1 guests=3 registers=0 depth=16 burst=16 ops=300 think_max=300000000 chaos_ms=8000 mix=read,write "
+     "regions=0+16 max_sectors=16 aims=request,proposal faults=clog gap_ms=100 length_ms=300"},
     {SimBug::trim_keeps_data, "mix=read,write,trim,zeroes"},
     {SimBug::unlock_for_other_shard, "shards=3 holders=1 guests=2"},
     {SimBug::vhost_lost_interrupt, "vhost=1 depth=16 ops=1500 think_max=4000000 gap_ms=100 length_ms=100 faults=kill"},

@@ -60,6 +60,7 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     world_.fail(Violation::Class::safety, "the lookup of " + machine.name() + " does not fit its VDI table");
   if (first && !world_.pools) check_write_path(state);
   if (world_.evil) world_.evil->check(machine);
+  if (world_.faults) world_.faults->on_state(machine);
   if (state.applied > newest_.applied && !world_.config.scripted && !world_.evil) on_newest_state(machine);
 }
 

@@ -98,6 +98,8 @@ void Faults::aim_at(MachineId node) {
   world_.events.push({world_.now + delay, aimed_fault, 0, 0, EventKind::fault, static_cast<std::uint8_t>(node)});
 }
 
+void Faults::on_state(const NodeMachine& machine) { injector_->on_state(machine); }
+
 bool Faults::strike_any() { return strike(*recipes_[injector_->choose(recipes_.size())]); }
 
 bool Faults::strike(const faults::Recipe& recipe) {

@@ -13,6 +13,7 @@
 namespace sd::sim {
 
 class Injector;
+class NodeMachine;
 class World;
 namespace faults {
 struct Recipe;
@@ -31,6 +32,7 @@ class Faults {
     if (moment == awaited_ && moments_to_skip_-- == 0) aim_at(node);
   }
   void aim_at(MachineId node);
+  void on_state(const NodeMachine& machine);  // it has applied log entries
 
   void heal_all();  // ends every fault, starts every node
   void all_lose_power(Time longest_outage);

@@ -55,7 +55,7 @@ bool crash(Injector& in, FaultClass) {
   const bool spare = in.can_spare_a_copy(), power = in.choose(2) == 0;
   in.trace("crash of " + machine.name());
   machine.die(power);
-  if (!spare && in.world.circumstances.lost_volatile) in.world.members_lost_power();
+  if (!spare && in.world.circumstances.lost_volatile) in.lose_unflushed();
   in.restart_after(FaultClass::power, 1u << machine.id(), in.any_length());
   return true;
 }

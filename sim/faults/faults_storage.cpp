@@ -28,7 +28,7 @@ bool storage_loses_power(Injector& in, FaultClass kind) {
     node->die(node->id() != survivor);
     in.restart_after(kind, 1u << node->id(), milliseconds(1) + in.choose(longest_outage));
   }
-  in.world.members_lost_power();
+  in.lose_unflushed();
   if (in.choose(4) != 0) guest.begin_read_back();  // before new writes hide a loss
   return true;
 }

@@ -143,6 +143,24 @@ bool Injector::can_spare_a_copy() const {
          });
 }
 
+void Injector::lose_unflushed() {
+  world.members_lost_power();
+  for (const auto& machine : world.nodes) {
+    if (!machine->running()) continue;
+    const cluster::State& state = machine->node()->state();
+    if (std::ranges::any_of(state.kinds(),
+                            [](const auto* vdi) { return vdi->redundancy(Oid::data(vdi->vid, 0)).coded(); }))
+      unaware_through_[machine->id()] = state.epoch();
+  }
+}
+
+void Injector::on_state(const NodeMachine& machine) {
+  const auto unaware = unaware_through_.find(machine.id());
+  if (unaware == unaware_through_.end() || machine.node()->state().epoch() <= unaware->second) return;
+  unaware_through_.erase(unaware);
+  for (auto& model : world.models) model->members_lost_power();
+}
+
 bool Injector::misses_a_drive() const {
   const auto misses = [](const auto& machine) { return machine->running() && status_of(*machine).misses_disk; };
   return any_active(bit(FaultClass::disk_loss)) || std::ranges::any_of(world.nodes, misses);

@@ -61,6 +61,11 @@ class Injector {
   bool can_spare_a_copy() const;
   bool misses_a_drive() const;
 
+  // So many nodes have lost power that unflushed writes may be gone. A surviving strip still serves such a write until
+  // its node learns of the failure, so the models are told again then.
+  void lose_unflushed();
+  void on_state(const NodeMachine& machine);
+
   // --- The cluster
   NodeMachine& node(MachineId id) const { return *world.nodes[id]; }
   NodeSet all_but(NodeSet nodes) const { return ((1u << config.nodes) - 1) & ~nodes; }
@@ -94,6 +99,7 @@ class Injector {
 
   std::map<std::uint32_t, Active> active_;
   std::uint32_t last_id_ = 0;
+  std::map<MachineId, std::uint64_t> unaware_through_;  // the newest epoch at that loss, for each survivor
 };
 
 }  // namespace sd::sim
