@@ -111,6 +111,9 @@ bool damage_second_copy(Injector& in, FaultClass kind) {
   const auto files = drive->files(drive->number == 0 && in.choose(2) == 0 ? FileKind::raft : FileKind::identity);
   if (files.empty()) return true;
   const FileId file = files[in.choose(files.size())];
+  // The log gets its second copies only when it is rewritten, just after the node has learnt the format level.
+  const auto single_frame = std::as_bytes(std::span(std::string_view("SHDLOG01")));
+  if (std::ranges::equal(drive->machine.disk.peek(file, 0, single_frame.size()), single_frame)) return true;
   const std::uint64_t block = in.choose(file.kind == FileKind::raft ? 8 : 2);
   damage_block(in, drive->machine.disk, file, block * limits::block_size);
   return note_loss(in, kind, *drive,

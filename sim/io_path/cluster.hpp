@@ -7,6 +7,8 @@
 
 namespace sd::sim::io_path {
 
+constexpr NodeId damaged_node = 1;  // with Plan::damage
+
 // A request that has reached a replica.
 struct Arrival {
   std::uint64_t number = 0;  // in the order of all arrivals, from 1

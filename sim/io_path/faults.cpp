@@ -179,7 +179,7 @@ bool Faults::lose_drive(Host& at) {
 
 // Of one bad node. Without absences only of blocks that have other copies, so that no error is excused.
 bool Faults::damage() {
-  Host& at = cluster_.host(1);
+  Host& at = cluster_.host(damaged_node);
   const bool spares_copies = !context_.plan.has_absences();
   if (!at.alive() || (spares_copies && (!cluster_.is_idle() || !hurt_.empty()))) return false;
   std::vector<std::pair<Oid, std::uint32_t>> blocks;
