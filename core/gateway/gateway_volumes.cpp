@@ -30,7 +30,12 @@ Gateway::Volumes::iterator Gateway::end_volume(Volumes::iterator at) {
   const auto& [vid, volume] = *at;
   const cluster::Vdi* vdi = state_.find(vid);
   const EndedVolume ended = volume->ended();
-  if (vdi && !vdi->deleting && vdi->owner == self_ && (ended.round > 0 || !ended.flushed)) ended_volumes_[vid] = ended;
+  if (vdi && !vdi->deleting && vdi->owner == self_) {
+    if (ended.round > 0 || !ended.flushed) ended_volumes_[vid] = ended;
+    if (!volume->usable() && state_.level >= keepers_level &&
+        cluster::current_period(state_, vdi->pool) <= ended.generation && !SD_BUG(alarm_forgets_trimmed))
+      jobs_.scan_again(vid);
+  }
   last_op_use_ = std::max(last_op_use_, volume->last_op_use());
   volume_numbers_.erase(vid);
   std::erase(awake_, volume.get());

@@ -534,12 +534,19 @@ Version Peering::established_version() const {
   return {Version::generation_of(context_.generation, object_.round), winner_.sequence + 1};
 }
 
+static bool would_wait(Question question) {
+  question.patience_over = false;
+  return judge(question).outcome == Verdict::Outcome::waits_for_members;
+}
+
 // Changes the version and nothing else. Where nothing was found it makes an empty object, or a new index.
 Request Peering::establishing_write(NodeId member) const {
   Request request = context_.make(Request::Op::write, op_, object_.oid);
   request.version = established_version();
   request.previous = winner_;
   request.damaged = is_lost_ && !is_note_new_;
+  // Or the next power loss could bring back an absent replica's write, after guests have read that it is gone.
+  request.fua = context_.gives_up_unflushed() && would_wait(question()) && !SD_BUG(decision_unsynced);
   if (is_note_new_) request.note = note_.encode();
   request.payload = contents_;
   request.length = static_cast<std::uint32_t>(total_size(contents_));

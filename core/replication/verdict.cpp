@@ -392,7 +392,12 @@ Verdict judge(const Question& q) {
   if (SD_BUG(skip_peering)) verdict.laggards.clear();
   // Nothing to copy: the first write makes void what is there, be it the empty one that writes the decision down.
   if (verdict.winner == Version{}) verdict.laggards.clear();
-  if (verdict.winner == Version{} && std::ranges::any_of(q.answers, &Answer::ruined)) verdict.final = false;
+  // An incomplete copy would stay, and could never confirm that the object is empty.
+  const auto must_be_replaced = [&](const Answer& answer) {
+    return answer.ruined ||
+           (may_be_excluded(answer) && contains(q.acting, answer.from) && !SD_BUG(marker_of_nothing_stays));
+  };
+  if (verdict.winner == Version{} && std::ranges::any_of(q.answers, must_be_replaced)) verdict.final = false;
   return verdict;
 }
 

@@ -100,6 +100,8 @@ class VdiJobs {
   // For the VDIs that are clean: renews baselines, and removes trimmed objects. See Volume.
   void tidy(Time now, std::size_t budget, GatewayEffects& out);
   bool has_trimmed() const;
+  // The VDI's volume has ended and forgotten its trimmed objects, and no recovery will scan it.
+  void scan_again(Vid vid) { to_scan_again_.insert(vid); }
   // Deleted snapshots of this node's have nothing that could be given back, as far as is known.
   bool reclaimed() const;
   std::string_view check_state() const;
@@ -128,6 +130,7 @@ class VdiJobs {
   void adopt_unfinished(Time now, GatewayEffects& out);
   void audit_losses(Time now, GatewayEffects& out);
   void adopt(Time now, const cluster::Vdi& vdi, GatewayEffects& out);
+  void scan_after_reloads(Time now, std::size_t budget, GatewayEffects& out);
   void scan_after_handovers(Time now, std::size_t budget, GatewayEffects& out);
   void reclaim(Time now, Vid hidden, GatewayEffects& out);
   Conversion& conversion(Time now, const cluster::Vdi& disk);
@@ -154,6 +157,7 @@ class VdiJobs {
   const bool& serving_;
   Scans scans_;
   std::pair<std::uint64_t, Vid> next_handed_over_;  // in DiskLookup::handovers: no earlier one needs a scan
+  std::set<Vid> to_scan_again_;
   Cuts cuts_;
   std::vector<Vid> own_cuts_;       // the entries of this node that are unsealed or unflushed
   std::uint64_t cuts_seen_at_ = 0;  // log index

@@ -63,8 +63,20 @@ void VdiJobs::scan_after_handovers(Time now, std::size_t budget, GatewayEffects&
   }
 }
 
+// One VDI at a time.
+void VdiJobs::scan_after_reloads(Time now, std::size_t budget, GatewayEffects& out) {
+  for (; !to_scan_again_.empty(); to_scan_again_.erase(to_scan_again_.begin())) {
+    const cluster::Vdi* vdi = state_.find(*to_scan_again_.begin());
+    if (!vdi || !owns(*vdi) || vdi->deleting) continue;
+    if (!cluster::is_clean(state_, *vdi) || scans_.contains(vdi->vid) || handovers_.contains(vdi->vid)) return;
+    if (Volume& volume = host_.volume(now, vdi->vid, out); !volume.recovered())
+      return volume.recover(now, budget, out.volume);
+  }
+}
+
 void VdiJobs::tidy(Time now, std::size_t budget, GatewayEffects& out) {
   scan_after_handovers(now, budget, out);
+  scan_after_reloads(now, budget, out);
   for (Volume* volume : awake_) {
     if (!volume->is_clean()) continue;
     volume->renew_baseline(now, budget, out.volume);
@@ -74,7 +86,7 @@ void VdiJobs::tidy(Time now, std::size_t budget, GatewayEffects& out) {
 }
 
 bool VdiJobs::has_trimmed() const {
-  return std::ranges::any_of(awake_, &Volume::has_trimmed) ||
+  return std::ranges::any_of(awake_, &Volume::has_trimmed) || !to_scan_again_.empty() ||
          state_.lookup.handovers.lower_bound(next_handed_over_) != state_.lookup.handovers.end();
 }
 

@@ -326,5 +326,32 @@ TEST(DamagedBlock, OfAnIdentityOrLabelOrSuperblockCostsNothing) {
   EXPECT_EQ(s.settle(), "");
 }
 
+// Only node 0 has the second write, and the others serve the first one when they have waited long enough.
+TEST(ASecondPowerLoss, BringsBackNoWriteThatWasSeenToBeGone) {
+  expect_only_with_bug(SimBug::decision_unsynced, [] {
+    std::string trouble;
+    for (std::uint64_t seed = 1; seed <= 12 && trouble.empty(); ++seed) {
+      Scenario s({.op_timeout = seconds(60), .seed = seed});
+      EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+      EXPECT_EQ(s.flush(0), Answer::ok);
+      s.partition({0}, {1, 2});
+      s.ask(OpClass::fua, 0, 0, 8);
+      s.run(milliseconds(50));
+      s.power_off_all();
+      s.heal_network();
+      s.start({1, 2});
+      EXPECT_TRUE(s.until([&] { return s.serving() == 2; }));
+      s.machine(1).order(cluster::SwitchRecovery{false});
+      EXPECT_EQ(s.read(1, 0, 8), Answer::ok);
+      s.power_off_all();
+      s.start({0, 1, 2});
+      EXPECT_TRUE(s.until([&] { return s.serving() == 3; }));
+      s.machine(1).order(cluster::SwitchRecovery{true});
+      trouble = s.settle();
+    }
+    return trouble;
+  });
+}
+
 }  // namespace scenario_lost_writes_test
 }  // namespace sd::sim

@@ -333,6 +333,26 @@ TEST(TrimBugs, AreCaught) {
 
 TEST(TrimmedObject, IsNotStoredInTheEnd) { EXPECT_EQ(trim_and_rest(), ""); }
 
+// The keeper returns without its writes when recovery has ended, and its return begins no new recovery.
+TEST(TrimmedObject, IsRemovedAlthoughTheOwnerReloadsTheVdi) {
+  expect_only_with_bug(SimBug::alarm_forgets_trimmed, [] {
+    Scenario s({.nodes = 4, .copies = 3, .gateways = 1, .lease = seconds(10)});
+    EXPECT_TRUE(s.write_all(0, 2));
+    s.run(seconds(20));  // until the first scrub has ended
+    EXPECT_EQ(s.trim(3, 0, whole), Answer::ok);
+    EXPECT_EQ(s.flush(3), Answer::ok);
+    EXPECT_EQ(s.write(3, object, 8), Answer::ok);
+    const Epoch before = s.state(0).epoch();
+    s.power_off_all();
+    s.start({0, 1, 2});
+    EXPECT_TRUE(
+        s.until([&] { return s.serving() == 3 && s.state(0).epochs.size() == 1 && s.state(0).epoch() > before; }));
+    s.start({3});
+    EXPECT_EQ(s.objects_on(0, vid_of(s)), 2U);
+    return s.until([&] { return s.objects_on(0, vid_of(s)) == 1; }, 2 * removal_time) ? s.settle() : "the object stays";
+  });
+}
+
 TEST(AfterASnapshot, AnEmptiedCodedObjectIsRemovedOnceTheSnapshotIsGone) {
   expect_only_with_bug(SimBug::keep_once_shared, []() -> std::string {
     Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});

@@ -1,11 +1,11 @@
-// Verdicts on erasure-coded objects that a planted bug changes. testdata/strips.txt has the worked examples.
+// Verdicts that a planted bug changes. testdata/ has the worked examples.
 #include <gtest/gtest.h>
 
 #include "core/base/planted_bug_test.hpp"
 #include "core/replication/verdict.hpp"
 
 namespace sd::replication {
-namespace verdict_strips_test {
+namespace verdict_bugs_test {
 
 TEST(AnInterruptedCommit, IsUndoneUnlessAReplicaHasLostState) {
   const Version kept{Version::generation_of(10, 0), 7}, dropped{kept.generation, 8};
@@ -34,5 +34,15 @@ TEST(AnUnacknowledgedWrite, CostsNoIntactStrip) {
   expect_only_bug_breaks(SimBug::commit_on_few_strips, [&] { return judge(question).holders == question.acting; });
 }
 
-}  // namespace verdict_strips_test
+TEST(AnExclusionMarker, IsReplacedAlthoughNothingIsLeftOfTheObject) {
+  Question question;
+  question.redundancy = {1, 1};
+  question.acting = {1, 2};
+  question.periods = {{10, {1, 2}, {1, 2}, {}}, {20, {1, 2}, {}, {}}};
+  question.answers = {{1, {}}, {2, {Version::generation_of(10, 0), 0}, true}};
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::decided);
+  expect_only_bug_breaks(SimBug::marker_of_nothing_stays, [&] { return !judge(question).final; });
+}
+
+}  // namespace verdict_bugs_test
 }  // namespace sd::replication
