@@ -45,6 +45,7 @@ struct DiskStatus {
   enum class State : std::uint8_t { starting, used, emptying, leaving, refused, gone } state = State::used;
   std::string why;  // it is refused or gone, or cannot be emptied
   static constexpr const char* has_failed = "it has failed";
+  static constexpr const char* was_not_drained = "it was unplugged before it was drained";
   std::uint64_t objects = 0, free = 0, total = 0;
   bool needs_operator = false;  // failed, missing or refused, and neither replaced nor dismissed
   std::string store = {};       // plain, tree or extent; empty: not known

@@ -11,12 +11,15 @@ std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node
                                             bool data_is_lost) {
   const bool refused = drive.state == DiskStatus::State::refused;
   // A dismissal ends the warning, but the drive may have been dismissed before the loss was known.
-  const bool may_hold_lost_data = data_is_lost && drive.why.starts_with(DiskStatus::has_failed);
+  const bool may_hold_lost_data =
+      data_is_lost && (drive.why.starts_with(DiskStatus::has_failed) || drive.why == DiskStatus::was_not_drained);
   if (!refused && !drive.needs_operator && !may_hold_lost_data) return std::nullopt;
   const std::vector<std::string> operands{drive.path, id_text(node)};
   std::string text;
   if (refused) {
     text = "node " + address + " does not use drive " + drive.path + ": " + drive.why;
+  } else if (drive.why == DiskStatus::was_not_drained) {
+    text = "drive " + drive.path + " of node " + address + " was unplugged before it was drained";
   } else {
     // Without a path the node names the drive by a number.
     text = "drive " + drive.path + " of node " + address + " has failed or is missing, and is no longer used";

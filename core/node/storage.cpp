@@ -297,7 +297,7 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
     const bool wanted = disk && disk->use == DiskUse::leaving;
     log(fx, LogLine::Level::error, "drive " + path + " is no longer used; its objects are recovered from other nodes");
     further_.gone(number, wanted ? Departure::unplugged : Departure::failed, true,
-                  wanted ? "it was unplugged before it was drained" : DiskStatus::has_failed, fx.disk, joined,
+                  wanted ? DiskStatus::was_not_drained : DiskStatus::has_failed, fx.disk, joined,
                   redundant);
     detach_wanted_.push_back(number);
   }
