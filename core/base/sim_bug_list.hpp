@@ -136,6 +136,7 @@
   X(flush_hides_loss, "a flush succeeds although the keeper of lost writes is gone")                                  \
   X(skip_replay, "a keeper replays nothing after a power failure")                                                    \
   X(replay_over_durable_write, "a replay undoes a later write with FUA")                                              \
+  X(replay_over_failed_write, "a replay undoes a write that has failed, but was applied and read")                    \
   X(replay_over_newer_write, "another node writes while the keeper can still replay")                                 \
   X(flush_ignores_alarm, "a read or flush that was in flight at a power failure is not repeated")                     \
   X(reconnect_forgets_writes, "a client that resumes is taken for one without unflushed writes")                      \

@@ -1,4 +1,4 @@
-// One pass over a VDI's kept writes, a few at a time. The changes are disjoint, so their order does not matter.
+// One pass over a VDI's kept writes, a few at a time. Its requests are reads or disjoint changes, in any order.
 #pragma once
 #include <vector>
 
@@ -22,7 +22,7 @@ class Replay {
   void start_some(const auto& send) {
     while (!left_.empty() && in_flight_ < max_in_flight && bytes_in_flight_ < max_bytes_in_flight) {
       ++in_flight_;
-      bytes_in_flight_ += total_size(left_.back().payload);
+      bytes_in_flight_ += size_of(left_.back());
       send(std::move(left_.back()));
       left_.pop_back();
     }
@@ -30,7 +30,7 @@ class Replay {
 
   void on_done(const IoRequest& change, Status status) {
     --in_flight_;
-    bytes_in_flight_ -= total_size(change.payload);
+    bytes_in_flight_ -= size_of(change);
     if (status != Status::ok)
       stop(status == Status::io_error || status == Status::read_only ? Outcome::impossible : Outcome::again);
   }
@@ -42,6 +42,7 @@ class Replay {
  private:
   static constexpr std::size_t max_in_flight = 64, max_bytes_in_flight = 8U << 20;
 
+  static std::size_t size_of(const IoRequest& io) { return io.kind == IoRequest::Kind::zero ? 0 : io.length; }
   void stop(Outcome why) {
     left_.clear();
     if (outcome_ != Outcome::again) outcome_ = why;

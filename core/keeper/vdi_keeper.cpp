@@ -113,7 +113,7 @@ bool VdiKeeper::on_done(std::uint64_t id, Request& request, IoDone& done) {
   if (done.status == Status::ok && request.io.kind == IoRequest::Kind::flush) drop_kept(request.mark);
   bool replies = false;
   if (request.purpose != Request::Purpose::client) {
-    on_own_done(request, done.status);
+    on_own_done(request, done);
     context_.requests.erase(id);
     --requests_;
   } else if (outdated && !request.abandoned) {
@@ -135,8 +135,7 @@ void VdiKeeper::on_changed(std::uint64_t id, Request& request, Status status) {
   started_bytes_ -= KeptWrites::cost_of(request.io);
   changed_at_ = context_.now;
   if (status == Status::ok && is_keeper() && request.io.keeper == record_.since) kept_.add(context_.now, request.io);
-  // It may have been applied, and read. A replay would then undo it.
-  if (status != Status::ok && !kept_.empty()) flush_now_ = true;
+  if (status != Status::ok) kept_.add_failed(context_.now, request.io);
   account();
 }
 

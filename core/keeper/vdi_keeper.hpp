@@ -66,7 +66,7 @@ class VdiKeeper {
   bool has_held_long() const;
   void start_own(Request::Purpose purpose, IoRequest&& io);
   void start_flush(Request::Purpose purpose);
-  void on_own_done(const Request& request, Status status);
+  void on_own_done(const Request& request, const IoDone& done);
   void propose(cluster::CommandBody command);
 
   Context& context_;
@@ -87,12 +87,12 @@ class VdiKeeper {
 
   Version claim_, release_;
   std::optional<Replay> replay_;
-  std::uint64_t replayed_ = 0;  // the alarm of the last finished replay
+  std::uint64_t read_for_ = 0;  // the alarm for which the ranges of failed changes were read last
+  std::uint64_t replayed_ = 0;  // that of the last finished replay
   std::uint64_t given_up_ = 0;  // that of the last impossible one
   std::uint64_t told_lost_ = 0;
   bool flushing_ = false;  // an early flush, or that of a recall
-  bool flush_now_ = false;
-  Time retry_at_ = 0;  // of a flush or replay that has failed
+  Time retry_at_ = 0;      // of a flush or replay that has failed
   Time used_at_, changed_at_ = 0, shared_until_ = 0;
   Time idle_limit_;  // doubles with each resignation, so a VDI with occasional writes rarely needs the log
   struct {

@@ -60,7 +60,7 @@ bool VdiKeeper::wants_flush() const {
   // When memory gets short, those flush that have more than the average.
   const bool takes_much = context_.bytes >= limit / 2 && accounted_ * context_.keeping >= context_.bytes;
   return kept_.bytes() >= std::min(max_unflushed_bytes, limit / 4) || kept_.size() >= max_unflushed_changes ||
-         takes_much || flush_now_ || context_.stopping || context_.now - kept_.oldest() >= context_.limits.keep;
+         takes_much || context_.stopping || context_.now - kept_.oldest() >= context_.limits.keep;
 }
 
 // Of another node, or a recalled one of this node.
@@ -82,22 +82,26 @@ bool VdiKeeper::has_held_long() const {
 }
 
 // A change in flight may succeed with its data lost, or after the replay has covered it with older data. So the replay
-// begins when they have all ended.
+// begins when they have all ended. Its first pass reads the ranges of changes that have failed.
 void VdiKeeper::replay() {
   if (replay_ && (!is_keeper() || replay_->alarm() != record_.alarm_at)) replay_->cancel();
   if (!replay_) {
     const bool due = is_keeper() && awaits_replay() && given_up_ != record_.alarm_at;
     if (!due || started_changes_ > 0 || context_.now < retry_at_) return;
     const std::uint64_t end = SD_BUG(skip_replay) ? 0 : record_.shrunk_to != 0 ? record_.shrunk_to : UINT64_MAX - 1;
-    replay_.emplace(record_.alarm_at, kept_.to_replay(end));
+    replay_.emplace(record_.alarm_at, read_for_ == record_.alarm_at ? kept_.to_replay(end) : kept_.to_read(end));
   }
   replay_->start_some([this](IoRequest&& change) {
-    change.keeper = record_.since;
-    change.replays = true;
+    change.replays = change.is_change();
+    change.keeper = change.replays ? record_.since : 0;
     start_own(Request::Purpose::replay, std::move(change));
   });
   const Replay::Outcome outcome = replay_->outcome();
   if (outcome == Replay::Outcome::running) return;
+  if (outcome == Replay::Outcome::done && std::exchange(read_for_, replay_->alarm()) != replay_->alarm()) {
+    replay_.reset();
+    return replay();
+  }
   if (outcome == Replay::Outcome::done) replayed_ = replay_->alarm();
   if (outcome == Replay::Outcome::impossible) given_up_ = replay_->alarm();
   if (outcome == Replay::Outcome::again && replay_->alarm() == record_.alarm_at)
@@ -112,7 +116,6 @@ void VdiKeeper::replay() {
 void VdiKeeper::start_flush(Request::Purpose purpose) {
   if (flushing_ || context_.now < retry_at_) return;
   flushing_ = true;
-  flush_now_ = false;
   IoRequest flush;
   flush.kind = IoRequest::Kind::flush;
   if (purpose == Request::Purpose::recall) flush.keeper = record_.changed_at;
@@ -128,7 +131,12 @@ void VdiKeeper::start_own(Request::Purpose purpose, IoRequest&& io) {
   start(id, *context_.requests.find(id));
 }
 
-void VdiKeeper::on_own_done(const Request& request, Status status) {
+void VdiKeeper::on_own_done(const Request& request, const IoDone& done) {
+  const Status status = done.status;
+  if (request.io.kind == IoRequest::Kind::read) {
+    if (status == Status::ok) kept_.on_read(request.io.offset, done.payload);
+    return replay_->on_done(request.io, status == Status::io_error ? Status::ok : status);
+  }
   if (request.purpose == Request::Purpose::replay) return replay_->on_done(request.io, status);
   flushing_ = false;
   if (status != Status::ok && record_.alarm_at <= request.started_at) retry_at_ = context_.now + retry_own_after;

@@ -62,6 +62,32 @@ TEST(Keeper, AReplayUndoesNoLaterChange) {
   expect_only_bug_breaks(SimBug::replay_over_durable_write, [&] { return survive({}, change).empty(); });
 }
 
+// The guest hangs up while its change, or the reply, is on the way between its node and the owner.
+bool replays_around_a_failed_change(OpClass kind, bool is_applied) {
+  Scenario s(with_gateway());
+  if (s.read(0, 0, 8) != Answer::ok || !write_twice(s)) return false;
+  EXPECT_EQ(s.owner(), 0u);
+  is_applied ? s.one_way({0}, {gateway}) : s.one_way({gateway}, {0});
+  const auto change = s.ask(kind, gateway, 2, 4);
+  s.run(milliseconds(50));
+  s.reconnect(gateway);
+  s.run(milliseconds(50));
+  EXPECT_EQ(s.answer(change), Answer::unknown);
+  EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
+  s.cut_power(storage);
+  s.heal_network();
+  s.start(storage);
+  return s.read_all(gateway) && flush_and_lose_all_power(s).empty();
+}
+
+TEST(Keeper, AReplayNeitherUndoesAFailedChangeNorReliesOnIt) {
+  for (const OpClass kind : {OpClass::fua, OpClass::fua_zeroes}) {
+    expect_only_bug_breaks(SimBug::replay_over_failed_write,
+                           [&] { return replays_around_a_failed_change(kind, true); });
+    EXPECT_TRUE(replays_around_a_failed_change(kind, false));
+  }
+}
+
 TEST(Keeper, AReplayUndoesNoWriteOfAnotherNode) {
   const auto write_elsewhere = [](Scenario& s) { EXPECT_EQ(s.wait(s.ask(OpClass::fua, 0, 0, 8)), Answer::ok); };
   expect_only_bug_breaks(SimBug::replay_over_newer_write, [&] { return survive({}, write_elsewhere).empty(); });
