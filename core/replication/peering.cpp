@@ -168,6 +168,8 @@ Question Peering::question() const {
   question.self = context_.self;
   question.created_index = context_.state.find(context_.vid)->created_index;
   question.patience_over = context_.gives_up_unflushed();
+  question.met_full_journal =
+      std::ranges::any_of(object_.writes, [&](std::uint64_t id) { return context_.ops.find(id)->met_full_journal; });
   question.declared_at = context_.state.declared_at;
   return question;
 }

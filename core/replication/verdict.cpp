@@ -141,12 +141,13 @@ std::vector<Version> versions_of(const Question& q) {
   return versions;
 }
 
-// A replica that would have had to acknowledge this version lacks it. A commit would make that strip useless until it is
-// rebuilt, and could leave the object without redundancy although no strip has failed.
+// A replica that would have had to acknowledge this version lacks it. A commit would make that strip useless until it
+// is rebuilt, and could leave the object without redundancy although no strip has failed.
 bool outdates_intact_strip(const Question& q, Version version) {
   const auto after =
       std::ranges::find_if(q.periods, [&](const Period& p) { return p.log_index > version.log_index(); });
-  if (!q.redundancy.coded() || after == q.periods.begin() || SD_BUG(commit_on_few_strips)) return false;
+  if (!q.redundancy.coded() || after == q.periods.begin() || q.met_full_journal || SD_BUG(commit_on_few_strips))
+    return false;
   return std::ranges::any_of(q.answers, [&](const Answer& answer) {
     return kept_since(*(after - 1), answer) && answer.blind_through == 0 && answer.version < version &&
            strips_at(q, answer.version) > strips_at(q, version);

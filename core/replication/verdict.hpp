@@ -77,6 +77,7 @@ struct Question {
   Redundancy redundancy;            // of the object
   std::uint64_t created_index = 0;  // of the disk: what was over before does not matter
   bool patience_over = false;       // members that are away are not waited for any more
+  bool met_full_journal = false;    // a replica would refuse a write in flight again, so the others must keep it
   std::uint64_t declared_at = 0;    // of the cluster state; 0: losses are not recorded
 };
 
