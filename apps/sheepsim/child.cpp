@@ -30,6 +30,7 @@ struct Shared {
   std::uint64_t hash = 0;         // of the trace up to a failed assertion
   std::uint64_t branch_step = 0;  // where the job's branch was taken; 0: nowhere
   double cpu_s = 0;               // of the process so far
+  coverage::BugsMet bugs_met{};
   std::size_t hit_count = 0;
 
   coverage::Hit* hits() { return reinterpret_cast<coverage::Hit*>(this + 1); }
@@ -98,6 +99,7 @@ Branching::Trigger trigger_of(const Job& job, Shared& shared) {
     const itimerval no_limit{};
     ::setitimer(ITIMER_PROF, &no_limit, nullptr);
     shared.hit_count = coverage::collect(shared.hits());
+    shared.bugs_met = coverage::bugs_met();
     shared.cpu_s = static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
     send_line(socket, to_line(report));
   }
@@ -150,6 +152,7 @@ class Child {
       explain_exit(result);
     result.cpu_s = shared_->cpu_s - std::exchange(cpu_s_, shared_->cpu_s);
     result.hits.assign(shared_->hits(), shared_->hits() + shared_->hit_count);
+    result.bugs_met = shared_->bugs_met;
     if (const std::uint64_t step = shared_->branch_step; step != 0) {
       std::erase_if(result.options.branches, [&](const Branch& planned) { return planned.step >= step; });
       result.options.branches.push_back({step, job_.branch->seed});

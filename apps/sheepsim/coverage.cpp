@@ -30,6 +30,18 @@ std::span<std::uint64_t> region_counters() {
 
 }  // namespace
 
+bool BugsMet::contains(SimBug bug) const {
+  return by_position.test(static_cast<std::size_t>(std::ranges::find(sim_bugs, bug, &SimBugInfo::id) - sim_bugs));
+}
+
+BugsMet bugs_met() {
+  BugsMet met;
+#ifdef SD_SIM_BUGS
+  for (std::size_t i = 0; i < std::size(sim_bugs); ++i) met.by_position[i] = switch_was_read(sim_bugs[i].id);
+#endif
+  return met;
+}
+
 bool counts_code() { return !region_counters().empty(); }
 
 std::uint32_t points() { return first_region + static_cast<std::uint32_t>(region_counters().size()); }
@@ -38,6 +50,9 @@ bool is_pair(std::uint32_t point) { return point < first_region && point / probe
 
 void reset() {
   probes_reached.reset();
+#ifdef SD_SIM_BUGS
+  std::ranges::fill(switches_read, false);
+#endif
   std::ranges::fill(region_counters(), 0);
 }
 

@@ -37,6 +37,7 @@ struct SeedResult {
   bool out_of_time = false;  // it was stopped; no checker has said anything
   double cpu_s = 0;
   std::vector<coverage::Hit> hits{};
+  coverage::BugsMet bugs_met{};  // unless it has crashed
 
   bool failed() const { return report.outcome != Outcome::ok && report.outcome != Outcome::skipped; }
 };

@@ -19,10 +19,18 @@ consteval std::uint32_t sim_bug_value(const char* name) {
 }
 
 #ifdef SD_SIM_BUGS
-// The one bug that is switched on, or SimBug::count. Set by the simulator before a run; the only variable of its kind
-// in core/.
+// The one bug that is switched on, or SimBug::count. Set by the simulator before a run.
 inline SimBug planted_bug{};
-#define SD_BUG(name) (::sd::planted_bug == ::sd::SimBug{::sd::sim_bug_value(#name)})
+// Which switches a run has read. A bug cannot change a run that never reads its switch. Bugs may share a slot.
+inline bool switches_read[1 << 15];
+[[gnu::always_inline]] inline bool& switch_was_read(SimBug bug) {
+  return switches_read[static_cast<std::uint32_t>(bug) % sizeof switches_read];
+}
+[[gnu::always_inline]] inline bool is_planted(SimBug bug) {
+  if (!switch_was_read(bug)) switch_was_read(bug) = true;
+  return planted_bug == bug;
+}
+#define SD_BUG(name) (::sd::is_planted(::sd::SimBug{::sd::sim_bug_value(#name)}))
 #else
 #define SD_BUG(name) false
 #endif

@@ -85,9 +85,9 @@ def report(mutants: list[Mutant], measured: str) -> list[str]:
     survivors = []
     for mutant in mutants:
         line = f"{mutant.place()} {mutant.mutation.what}"
-        if verdicts[mutant.name] == "NOT CAUGHT":
+        if verdicts[mutant.name].startswith("NOT CAUGHT"):
             survivors.append(line)
-            print(f"SURVIVED {mutant.name} {line}")
+            print(f"SURVIVED {mutant.name} {line}\n         {verdicts[mutant.name]}")
         else:
             print(f"caught   {mutant.name} {line}\n         {verdicts[mutant.name]}")
     print(f"{len(mutants) - len(survivors)} of {len(mutants)} mutants caught")

@@ -38,40 +38,53 @@ std::vector<SimBug> reachable_bugs() {
   return bugs;
 }
 
-// Each process works on one bug at a time.
+// Each process works on one bug at a time. A run that never meets its bug is the same for every other bug that it does
+// not meet. So it runs once, and its CPU time is charged to each search that wants it.
 class Measure {
  public:
   Measure(std::vector<SimBug> bugs, const SearchOptions& options, double limit_s)
       : bugs_(std::move(bugs)), options_(options), limit_s_(limit_s) {}
 
   std::optional<Job> next(unsigned process) {
-    if (!searches_.contains(process)) {
-      if (begun_ == bugs_.size()) return std::nullopt;
-      options_.bug = bugs_[begun_++];
-      searches_.emplace(process, options_);
+    while (attempts_.contains(process) || begun_ < bugs_.size()) {
+      if (!attempts_.contains(process)) {
+        options_.bug = bugs_[begun_++];
+        attempts_.emplace(process, Attempt{options_.bug, Search(options_)});
+      }
+      Attempt& attempt = attempts_.at(process);
+      Job job = attempt.search.next();
+      attempt.key = key_of(job);
+      attempt.is_seed = job.options.branches.empty() && !job.branch;
+      if (const auto known = unchanged_.find(attempt.key);
+          known != unchanged_.end() && !known->second.bugs_met.contains(attempt.bug)) {
+        on_result(process, known->second);
+        continue;
+      }
+      const auto left_s = static_cast<unsigned>(std::ceil(limit_s_ - attempt.search.cpu_s()));
+      job.options.seconds_per_seed = std::min(job.options.seconds_per_seed, left_s);
+      return job;
     }
-    Search& search = searches_.at(process);
-    Job job = search.next();
-    const auto left_s = static_cast<unsigned>(std::ceil(limit_s_ - search.cpu_s()));
-    job.options.seconds_per_seed = std::min(job.options.seconds_per_seed, left_s);
-    return job;
+    return std::nullopt;
   }
 
   void on_result(unsigned process, const SeedResult& result) {
-    Search& search = searches_.at(process);
-    search.on_result(result);
-    const std::string_view name = bug_name(result.options.bug);
-    if (search.cpu_s() >= limit_s_) {
-      fmt::print("{:<36} NOT CAUGHT\n", name);
+    Attempt& attempt = attempts_.at(process);
+    attempt.search.on_result(result);
+    if (!result.failed()) remember(attempt, result);
+    const std::string_view name = bug_name(attempt.bug);
+    const double cpu_s = attempt.search.cpu_s();
+    if (cpu_s >= limit_s_) {
+      fmt::print("{:<36} NOT CAUGHT: {} of {} runs reached it, and it changed at least {}\n", name, attempt.reached,
+                 attempt.runs, attempt.changed);
     } else if (result.failed() && !result.out_of_time && passes_without_bug(result)) {
-      times_s_.push_back(search.cpu_s());
-      fmt::print("{:<36} {:5.1f} s, {}, {}: {:.100}\n", name, search.cpu_s(), name_of({result.seed, result.options}),
+      times_s_.push_back(cpu_s);
+      fmt::print("{:<36} {:5.1f} s, {}, {}: {:.100}\n", name, cpu_s, name_of({result.seed, result.options}),
                  to_string(result.report.outcome), result.report.what.substr(0, result.report.what.find('\n')));
     } else {
       return;
     }
     std::fflush(stdout);
-    searches_.erase(process);
+    attempts_.erase(process);
   }
 
   // The median counts the bugs that were not caught.
@@ -85,6 +98,31 @@ class Measure {
   }
 
  private:
+  struct Attempt {
+    SimBug bug;
+    Search search;
+    std::string key{};  // of the current job
+    bool is_seed = false;
+    std::uint64_t runs = 0, reached = 0, changed = 0;
+  };
+
+  static std::string key_of(Job job) {
+    job.options.bug = SimBug::count;
+    return to_line(job);
+  }
+
+  // Once a search has met its bug, no other search draws the same variants.
+  void remember(Attempt& attempt, const SeedResult& passed) {
+    ++attempt.runs;
+    if (!passed.bugs_met.contains(attempt.bug)) {
+      if (attempt.is_seed || attempt.reached == 0) unchanged_.try_emplace(attempt.key, passed);
+      return;
+    }
+    ++attempt.reached;
+    const auto known = unchanged_.find(attempt.key);
+    if (known != unchanged_.end() && known->second.report.hash != passed.report.hash) ++attempt.changed;
+  }
+
   bool passes_without_bug(const SeedResult& result) {
     RunOptions options = result.options;
     options.bug = SimBug::count;
@@ -100,8 +138,9 @@ class Measure {
   SearchOptions options_;
   const double limit_s_;
   std::size_t begun_ = 0;
-  std::map<unsigned, Search> searches_;  // by process
-  std::vector<double> times_s_;          // of the bugs that were caught
+  std::map<unsigned, Attempt> attempts_;         // by process
+  std::map<std::string, SeedResult> unchanged_;  // runs that passed without meeting their bug
+  std::vector<double> times_s_;                  // of the bugs that were caught
   Outcome without_bug_ = Outcome::ok;
 };
 

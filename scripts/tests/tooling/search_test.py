@@ -57,7 +57,14 @@ def test_the_measure_counts_only_caught_bugs():
     output = run(f"{SEARCH} --io-path --measure 5m --bug skip_flush,skip_peering")[1]
     assert re.search(r"^skip_flush +[\d.]+ s, io-path-", output, re.MULTILINE) and "2 of 2 planted bugs" in output
     output = run(f"{SEARCH} --io-path --measure 1s --bug stale_access_key")[1]
-    assert "NOT CAUGHT" in output and "0 of 1 planted bugs" in output
+    assert "NOT CAUGHT: 0 of " in output and "0 of 1 planted bugs" in output
+
+
+def test_runs_that_another_search_has_made_change_no_verdict():
+    def caught_by(bugs):
+        output = run(f"{SEARCH} --io-path --measure 2s --bug {bugs}")[1]
+        return re.search(r"^skip_peering .* (io-path-\S+),", output, re.MULTILINE)[1]
+    assert caught_by("stale_access_key,skip_peering") == caught_by("skip_peering")
 
 
 @pytest.mark.parametrize("options, message", [
