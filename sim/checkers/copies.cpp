@@ -26,12 +26,13 @@ std::uint64_t digest(const StoreDone& chunk) {
   return crc ^ chunk.chunks << 32;
 }
 
-// Whether this store has the object, and no block of it.
+// Whether this store has the object, and no block of it. Erasure-coded zeros may be stored in its note alone.
 bool is_empty_at(CopyReader& reader, Oid oid) {
   const auto strips = reader.strips(oid);
   return !strips.empty() && std::ranges::all_of(strips, [&](std::uint8_t strip) {
     const StoreDone found = reader.query({oid, strip});
-    return found.info.exists && !found.info.incomplete && found.info.allocated_blocks == 0 && found.pending.empty();
+    return found.info.exists && !found.info.incomplete && found.info.allocated_blocks == 0 && found.pending.empty() &&
+           found.note.empty();
   });
 }
 

@@ -95,6 +95,7 @@ bool Cluster::take_effects(Host& at) {
   }
   for (const IoDone& done : std::exchange(at.fx.done, {})) {
     context_.hash.fold(done.ticket << 8 | static_cast<std::uint8_t>(done.status));
+    for (Observer* observer : observers_) observer->on_answered(at, done);
     if (const auto request = requests_.extract(done.ticket))
       request.mapped()(done);
     else
@@ -187,7 +188,7 @@ void Cluster::follow_log(Host& at) {
 // --- Calls from outside
 
 void Cluster::submit(Host& at, IoRequest&& request, Done done) {
-  for (Observer* observer : observers_) observer->on_submitted(request);
+  for (Observer* observer : observers_) observer->on_submitted(at, next_ticket_, request);
   requests_.emplace(next_ticket_, std::move(done));
   at.gateway->submit(context_.now, next_ticket_++, std::move(request), at.fx);
   settle(at);
@@ -199,6 +200,10 @@ void Cluster::stop(Host& at, bool power) {
   network.drop(
       [&](const Packet& packet) { return packet.to == at.id || (packet.from == at.id && context_.one_in(2)); });
   for (Observer* observer : observers_) observer->on_stopped(at, power);
+}
+
+void Cluster::note_hang_up(const Host& at) {
+  for (Observer* observer : observers_) observer->on_hung_up(at);
 }
 
 std::optional<peer::ObjectReply> Cluster::inspect(Host& at, peer::ObjectRequest&& request) {

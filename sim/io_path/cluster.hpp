@@ -22,7 +22,9 @@ class Observer {
  public:
   // Anything at which a fault or a request can be aimed. `other` is the node that it concerns, or `at`.
   virtual void on_event(const std::string& /*kind*/, NodeId /*at*/, NodeId /*other*/) {}
-  virtual void on_submitted(const IoRequest&) {}
+  virtual void on_submitted(const Host&, std::uint64_t /*ticket*/, const IoRequest&) {}
+  virtual void on_answered(const Host&, const IoDone&) {}
+  virtual void on_hung_up(const Host&) {}  // all its guests have
   virtual void on_sent(const Host& /*from*/, const Packet&) {}
   virtual void on_arrived(const Host&, const Arrival&) {}
   virtual void on_replied(const Host&, const Arrival&, const peer::ObjectReply&) {}
@@ -55,6 +57,7 @@ class Cluster {
   void submit(Host& at, IoRequest&& request, Done done);
   std::uint64_t next_ticket() const { return next_ticket_; }
   void stop(Host& at, bool power);
+  void note_hang_up(const Host& at);
   // Asks a member behind the back of the observers, and runs its drives until it replies.
   std::optional<peer::ObjectReply> inspect(Host& at, peer::ObjectRequest&& request);
   void announce(const std::string& kind, NodeId at, NodeId other);

@@ -8,7 +8,8 @@ class CopyChecker final : public Observer {
  public:
   CopyChecker(Context& context, Cluster& cluster) : context_(context), cluster_(cluster) {}
 
-  // At rest all replicas of each object that an index names have one version. `with_data`: copies are equal, and parity strips fit their data.
+  // At rest all replicas of each object that an index names have one version. `with_data`: copies are equal, and parity
+  // strips fit their data.
   void compare_all(bool with_data);
   // If recovery has just ended, compares the versions of the objects that nobody has written in this period.
   void step();

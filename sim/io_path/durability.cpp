@@ -38,12 +38,44 @@ bool DurabilityChecker::is_current(const cluster::State& state, Vid vid) {
   return true;
 }
 
-void DurabilityChecker::on_submitted(const IoRequest& request) {
+void DurabilityChecker::on_submitted(const Host&, std::uint64_t ticket, const IoRequest& request) {
+  requests_[last_ticket_ = ticket] = {request.kind, request.vid, request.offset, request.offset + request.length};
   constexpr std::uint64_t size = limits::piece_size, pieces = limits::object_size / size;
   if (request.kind != IoRequest::Kind::zero) return;
   for (std::uint64_t piece = (request.offset + size - 1) / size; piece < (request.offset + request.length) / size;
        ++piece)
     trimmed_[piece / pieces] |= Pieces{1} << piece % pieces;
+}
+
+void DurabilityChecker::on_answered(const Host& at, const IoDone& done) {
+  const auto request = requests_.extract(done.ticket);
+  if (!request || done.status != Status::ok) return;
+  const auto [kind, vid, begin, end] = request.mapped();
+  if (kind == IoRequest::Kind::flush) return on_flushed(state_, vid, done.ticket);
+  if (kind != IoRequest::Kind::write && kind != IoRequest::Kind::zero) return;
+  // A guest's request does not show its origin. Other requests to that range are unanswered, or were abandoned.
+  for (const Write& write : volatile_) {
+    Change& change = *write.change;
+    const std::uint64_t object = std::uint64_t{write.oid.index()} * limits::object_size;
+    if (change.promised_at == 0 && write.acknowledged != 0 && change.origin.gateway == at.id &&
+        change.sent_at >= done.ticket && begin < object + limits::object_size && object < end &&
+        at.receipt_for(write.oid, change.origin.number).unanswered == 0)
+      change.promised_at = last_ticket_;
+  }
+}
+
+void DurabilityChecker::on_flushed(const cluster::State& state, Vid vid, std::uint64_t ticket) {
+  const auto is_promised = [&](const Write& write) {
+    return write.oid.vid() == vid && write.acknowledged != 0 && write.change->promised_at != 0 &&
+           write.change->promised_at < ticket;
+  };
+  expect_durable(state, "a flush", [&](const Write& write) { return is_promised(write) && !write.member_left; });
+  if (context_.plan.long_absences || context_.plan.level < keepers_level) return;
+  std::map<const Change*, std::size_t> absent;
+  for (const Write& write : volatile_)
+    if (is_promised(write) && write.member_stopped && !write.member_returned && !write.change->failed &&
+        ++absent[write.change] == write.change->replicas)
+      fail("a flush succeeds although a write to " + to_string(write.oid) + " is only on replicas that have stopped");
 }
 
 void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
@@ -77,6 +109,11 @@ void DurabilityChecker::on_write(const cluster::State& state, NodeId member, con
   if (request.length == 0 || !sent_.emplace(member, request.oid, request.version).second) return;
   const auto [at, first] = changes_.try_emplace({request.oid, request.version});
   Change& change = at->second;
+  ++change.replicas;
+  if (first) {
+    change.origin = request.origin;
+    change.sent_at = last_ticket_;
+  }
   if (request.oid.is_data() && (first || of_strip))
     note_coverage(state, request, change);
   else if (first && request.length == limits::index_entry_size)
@@ -173,8 +210,10 @@ void DurabilityChecker::on_stopped(const Host& at, bool) {
   }
 }
 
-void DurabilityChecker::on_committed(const cluster::CommandBody&) {
+void DurabilityChecker::on_committed(const cluster::CommandBody& command) {
+  const auto* join = command.get_if<cluster::Join>();
   for (Write& write : volatile_) {
+    write.member_returned = write.member_returned || (write.member_stopped && join && join->member.id == write.member);
     const cluster::Member& member = *state_.member(write.member);
     write.member_left = write.member_left || !member.up || member.sidelined || member.draining;
     if (write.acknowledged == 0 && write.generation != state_.generation(write.oid.vid())) doubt(write);

@@ -13,11 +13,13 @@
 //   a guest's trim of its own data         the index entry that has completed the piece
 //   removing an emptied object             its index entry
 //   committing a pending write of strips   that write
+//   a guest's flush                        the writes that were acknowledged before it began
 //   HandOver                               the guests' writes
 //   MarkClean, MarkRangesClean             all writes of earlier epochs, to those ranges
 //
 // A flush skips members that have stopped. Their volatile writes count against a step until the object has been peered
-// again, except for SealVdi and MarkClean, which promise no more than a guest's flush does.
+// again, except for SealVdi and MarkClean, which promise no more than a guest's flush does. That only must not leave a
+// write on stopped members alone.
 //
 // Not checked: whether a member's flush really syncs (replica_checker.hpp), and copies made by recovery.
 #pragma once
@@ -39,6 +41,10 @@ class DurabilityChecker final : public Observer {
     Blocks touches;
     Pieces completes = 0;  // of an index entry, after a copy
     bool failed = false;   // for lack of space
+    Origin origin;
+    std::uint64_t sent_at = 0;      // ticket of the latest guest request at that time
+    std::uint64_t promised_at = 0;  // likewise, when its guest got the reply; 0: it has not
+    std::size_t replicas = 0;
   };
   struct Write {
     NodeId member = 0;
@@ -51,6 +57,7 @@ class DurabilityChecker final : public Observer {
     bool member_stopped = false;
     bool member_left = false;  // it has stopped, or was removed, sidelined or drained
     Change* change = nullptr;
+    bool member_returned = false;
   };
   // Of one erasure-coded write.
   struct Rows {
@@ -65,9 +72,16 @@ class DurabilityChecker final : public Observer {
     Pieces missing = ~Pieces{0};    // by the last one
     std::map<Version, Rows> rows;
   };
+  struct GuestRequest {
+    IoRequest::Kind kind{};
+    Vid vid = 0;
+    std::uint64_t begin = 0, end = 0;
+  };
   using Filter = std::function<bool(const Write&)>;
 
-  void on_submitted(const IoRequest& request) override;
+  void on_submitted(const Host& at, std::uint64_t ticket, const IoRequest& request) override;
+  void on_answered(const Host& at, const IoDone& done) override;
+  void on_flushed(const cluster::State& state, Vid vid, std::uint64_t ticket);
   void on_sent(const Host& from, const Packet& packet) override;
   void on_arrived(const Host&, const Arrival& arrival) override { arrivals_ = arrival.number; }
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
@@ -98,8 +112,9 @@ class DurabilityChecker final : public Observer {
   std::map<Oid, Object> objects_;
   std::map<Vid, std::uint64_t> created_;  // of the latest entry with each number
   std::set<std::tuple<std::uint64_t, std::uint64_t, std::uint64_t>> moves_;
-  std::map<std::uint64_t, Pieces> trimmed_;  // whole, by object number: their index entries need no copy
-  std::uint64_t arrivals_ = 0;
+  std::map<std::uint64_t, Pieces> trimmed_;         // whole, by object number: their index entries need no copy
+  std::map<std::uint64_t, GuestRequest> requests_;  // of guests, by ticket
+  std::uint64_t arrivals_ = 0, last_ticket_ = 0;
 };
 
 }  // namespace sd::sim::io_path

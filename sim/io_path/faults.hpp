@@ -1,6 +1,6 @@
-// The faults of nodes. Most are aimed at an event: a message, a reply to a guest, a proposal or an entry of the log. The
-// rarer its kind has been in the run, the likelier it is hit. So each stage of background work gets its share, and a
-// second fault tends to meet the recovery from the first. Every fault ends by itself.
+// The faults of nodes. Most are aimed at an event: a message, a reply to a guest, a proposal or an entry of the log.
+// The rarer its kind has been in the run, the likelier it is hit. So each stage of background work gets its share, and
+// a second fault tends to meet the recovery from the first. Every fault ends by itself.
 #pragma once
 #include "sim/io_path/exposure.hpp"
 #include "sim/io_path/guests.hpp"

@@ -66,6 +66,7 @@ void Guests::on_stopped(const Host& at, bool) {
 
 void Guests::hang_up(Host& at) {
   for (Image& image : images) image.hang_up(at);
+  cluster_.note_hang_up(at);
 }
 
 bool Guests::step(bool idle) {

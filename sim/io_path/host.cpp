@@ -72,6 +72,14 @@ void Host::refresh_serving() {
   gateway->set_serving(context.now, serving, fx);
 }
 
+peer::ReceiptFlags Host::receipt_for(Oid oid, std::uint64_t number) const {
+  peer::ObjectRequest request;
+  request.op = ObjectOp::show_receipts;
+  request.oid = oid;
+  request.have = {number};
+  return alive() ? gateway->reply_to(request).receipts : peer::ReceiptFlags{};
+}
+
 void Host::receive(NodeId from, peer::Message&& message) {
   const Time now = context.now;
   if (auto* request = std::get_if<peer::ObjectRequest>(&message)) {

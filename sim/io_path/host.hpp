@@ -26,6 +26,8 @@ struct Host {
   void receive(NodeId from, peer::Message&& message);
   void tick(bool leads);
   void refresh_serving();
+  // For checkers: what the gateway would say about one of its changes. No flags if the process has ended.
+  peer::ReceiptFlags receipt_for(Oid oid, std::uint64_t number) const;
 
   bool alive() const { return gateway != nullptr; }
   bool stores() const { return id <= context.plan.members; }

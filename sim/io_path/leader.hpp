@@ -1,5 +1,5 @@
-// A script in place of the control plane. It keeps the promise on which the I/O path relies: a node serves only while it
-// holds a lease, and is removed only without one.
+// A script in place of the control plane. It keeps the promise on which the I/O path relies: a node serves only while
+// it holds a lease, and is removed only without one.
 #pragma once
 #include "sim/io_path/cluster.hpp"
 

@@ -81,10 +81,10 @@ void OwnerChecker::on_stopped(const Host&, bool power) {
 void OwnerChecker::check_collection(const Host& from, const peer::ObjectRequest& request) {
   const cluster::Vdi* vdi = cluster_.state().find(request.vid);
   if (!vdi || !from.state.find(request.vid)) return;
+  if (request.version.log_index() < vdi->created_index) return;  // of an earlier VDI with this number
   if (!cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
     context_.fail("a collector removes a copy while its recovery is in progress");
   if (vdi->deleting || vdi->hidden || vdi->predecessor != 0 || vdi->successor != 0) return;
-  if (request.version.log_index() < vdi->created_index) return;  // of an earlier VDI with this number
   const std::size_t wanted = vdi->redundancy(request.oid).size();
   const ActingSet acting = from.placement.of(cluster::default_pool).acting(request.oid, wanted);
   if (request.oid.is_data() || std::ranges::count(acting, from.id) > 0) return;

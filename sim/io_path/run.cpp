@@ -10,6 +10,7 @@
 #include "sim/io_path/operator.hpp"
 #include "sim/io_path/owner_checker.hpp"
 #include "sim/io_path/replica_checker.hpp"
+#include "sim/io_path/retry_checker.hpp"
 
 namespace sd::sim::io_path {
 namespace running {
@@ -17,8 +18,8 @@ namespace running {
 class Run {
  public:
   Run(std::uint64_t seed, const Words& words, TraceSink* sink) : context_(seed, words, sink) {
-    for (Observer* observer :
-         std::initializer_list<Observer*>{&owners_, &replicas_, &durability_, &copies_, &guests_, &operator_, &faults_})
+    for (Observer* observer : std::initializer_list<Observer*>{&owners_, &replicas_, &retries_, &durability_, &copies_,
+                                                               &guests_, &operator_, &faults_})
       cluster_.observe(*observer);
   }
 
@@ -195,6 +196,7 @@ class Run {
   Faults faults_{context_, cluster_, guests_};
   OwnerChecker owners_{context_, cluster_};
   ReplicaChecker replicas_{context_};
+  RetryChecker retries_{context_, cluster_};
   DurabilityChecker durability_{context_, cluster_};
   CopyChecker copies_{context_, cluster_};
   std::uint32_t steps_per_tick_ = 1;

@@ -484,6 +484,7 @@ SimDisk::Started SimDisk::start(Time now, DiskOp&& op) {
   if (op.kind == DiskOp::Kind::write || op.kind == DiskOp::Kind::sync)
     slot.fails = decisions_.chance(Site::disk_fault, config.write_error_per_million, 1'000'000);
   log_durability.before(op, durability);
+  durability.require(inherited_.admit(op), "a process reads a page that its predecessor may have failed to sync");
   slot.checked = durability.start(op);
   slot.op = std::move(op);
   slot.early.clear();
@@ -686,11 +687,15 @@ void SimDisk::kill_in_flight() {
   }
 }
 
-void SimDisk::process_died() { kill_in_flight(); }
+void SimDisk::process_died() {
+  kill_in_flight();
+  inherited_.on_process_died(durability.ledger());
+}
 
 void SimDisk::wipe() {
   kill_in_flight();
   durability = {};
+  inherited_ = {};
   for (auto& [id, file] : files_) free_file(file);
   for (auto& [id, grave] : graves_) free_file(grave.file);
   files_.clear();
@@ -708,6 +713,7 @@ void SimDisk::wipe(std::uint8_t disk) {
 void SimDisk::power_lost() {
   kill_in_flight();
   durability.power_lost();
+  inherited_ = {};
   const std::uint64_t draw = decisions_.choose(Site::disk_crash, 6);
   const unsigned mode = draw < 3 ? lose_all : draw == 3 ? keep_all : keep_some;
   for (auto at = files_.begin(); at != files_.end();) {

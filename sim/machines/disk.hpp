@@ -34,6 +34,7 @@
 #include "core/base/slice.hpp"
 #include "core/base/time.hpp"
 #include "core/file_io/disk.hpp"
+#include "sim/checkers/inherited_pages.hpp"
 #include "sim/checkers/log_durability.hpp"
 #include "sim/decision_log.hpp"
 #include "sim/machines/drive_queue.hpp"
@@ -282,6 +283,7 @@ class SimDisk {
   Decisions& decisions_;
   std::map<FileId, File> files_;
   std::map<FileId, Grave> graves_;  // removed, and not yet for good
+  InheritedPages inherited_;
   std::vector<Slot> slots_;
   std::vector<std::uint32_t> free_slots_;
   std::vector<Memory> spare_;

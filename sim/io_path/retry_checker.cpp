@@ -1,0 +1,67 @@
+#include "sim/io_path/retry_checker.hpp"
+
+#include <algorithm>
+
+namespace sd::sim::io_path {
+
+bool RetryChecker::needs_record(const cluster::State& state, Oid oid, Origin origin) {
+  Host& at = cluster_.host(origin.gateway);
+  if (!state.is_up(at.id, at.incarnation) || !cluster_.state().is_up(at.id, at.incarnation)) return false;
+  const peer::ReceiptFlags flags = at.receipt_for(oid, origin.number);
+  return flags.unanswered != 0 && flags.kept == 0;
+}
+
+void RetryChecker::on_hung_up(const Host& at) {
+  for (auto& [origin, is_gone] : forwarded_) is_gone = is_gone || origin.gateway == at.id;
+}
+
+void RetryChecker::on_sent(const Host& from, const Packet& packet) {
+  using Asked = peer::GatewayRequest::Op;
+  if (const auto* asked = std::get_if<peer::GatewayRequest>(&packet.message);
+      asked && asked->origin != 0 && (asked->op == Asked::write || asked->op == Asked::zero) &&
+      forwarded_[{from.id, asked->origin}])
+    context_.fail(from.name() + " retries for a client that is gone: " + describe(packet));
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  if (!request || request->asker != peer::Asker::owner || !request->oid.is_data() ||
+      !cluster_.state().find(request->vid) || context_.plan.level < retries_level ||
+      request->generation != cluster_.state().generation(request->vid))
+    return;
+  if (request->op == ObjectOp::collect && std::ranges::count(cluster_.acting(request->oid), packet.to) > 0)
+    expect_no_retries(from.state, request->oid, "a removal");
+  if (is_change(*request) && request->origin != Origin{}) on_change(from.state, *request);
+}
+
+void RetryChecker::on_change(const cluster::State& state, const peer::ObjectRequest& request) {
+  const Oid oid = request.oid;
+  Object& object = objects_[oid];
+  if (request.version <= object.newest) return;
+  if (std::exchange(object.newest, request.version).generation != request.version.generation) object.recorded.clear();
+  std::erase_if(object.changes, [&](const Change& each) { return !needs_record(state, oid, each.origin); });
+  const bool is_write = request.op == ObjectOp::write && !request.trims && request.length > 0;
+  for (const Change& earlier : object.changes)
+    if (is_write && earlier.is_trim && earlier.origin != request.origin && earlier.offset <= request.offset &&
+        request.offset + request.length <= earlier.offset + earlier.length)
+      context_.fail("a write to " + to_string(oid) + " starts while a trim of its range can be retried");
+  // The range of a strip is not that of the guest's request.
+  object.changes.push_back({request.origin, request.offset, request.length,
+                            request.op == ObjectOp::zero && request.trims && request.strip == 0});
+  if (std::ranges::count(object.recorded, request.origin) == 0) object.recorded.push_back(request.origin);
+  if (object.recorded.size() <= cluster_.options.limits.remembered_writes) return;
+  if (needs_record(state, oid, object.recorded.front()))
+    context_.fail("a write to " + to_string(oid) + " displaces a record that a retry needs");
+  object.recorded.pop_front();
+}
+
+void RetryChecker::on_proposed(const cluster::State& state, const cluster::CommandBody& command) {
+  if (const auto* release = command.get_if<cluster::ReleaseVdi>())
+    for (const auto& [oid, object] : objects_)
+      if (oid.vid() == release->snapshot.vid) expect_no_retries(state, oid, "ReleaseVdi");
+}
+
+void RetryChecker::expect_no_retries(const cluster::State& state, Oid oid, const char* step) {
+  for (const Change& change : objects_[oid].changes)
+    if (needs_record(state, oid, change.origin))
+      context_.fail(std::string(step) + " discards a record of " + to_string(oid) + " that a retry needs");
+}
+
+}  // namespace sd::sim::io_path

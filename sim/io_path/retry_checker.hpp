@@ -1,0 +1,43 @@
+// Checks the rules of docs/design/retries.md when they are broken, which is long before a retry would show it. While a
+// gateway may retry a change that has reached a replica, and has no receipt for it:
+// - later writes do not displace its record;
+// - its object is not removed, and its snapshot is not released;
+// - if it is a trim, no write to its range starts.
+// And a gateway does not retry the request of a client that is gone.
+#pragma once
+#include <deque>
+
+#include "sim/io_path/cluster.hpp"
+
+namespace sd::sim::io_path {
+
+class RetryChecker final : public Observer {
+ public:
+  RetryChecker(Context& context, Cluster& cluster) : context_(context), cluster_(cluster) {}
+
+ private:
+  struct Change {
+    Origin origin;
+    std::uint32_t offset = 0, length = 0;
+    bool is_trim = false;
+  };
+  struct Object {
+    std::vector<Change> changes;  // those that were answered may be missing
+    Version newest;
+    std::deque<Origin> recorded;  // in the peering round of `newest`
+  };
+
+  void on_sent(const Host& from, const Packet& packet) override;
+  void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
+  void on_hung_up(const Host& at) override;
+  void on_change(const cluster::State& state, const peer::ObjectRequest& request);
+  void expect_no_retries(const cluster::State& state, Oid oid, const char* step);
+  bool needs_record(const cluster::State& state, Oid oid, Origin origin);
+
+  Context& context_;
+  Cluster& cluster_;
+  std::map<Oid, Object> objects_;
+  std::map<Origin, bool> forwarded_;  // true: its client is gone
+};
+
+}  // namespace sd::sim::io_path
