@@ -265,8 +265,8 @@ using RowFilter = std::function<bool(const Feature&)>;
 // The configuration that a seed draws, before overrides, without the rows of the feature table that are `left_out`.
 Config draw_config(Decisions& decisions, const RowFilter& left_out = {});
 // One `key=value`: nodes, gateways, witnesses, copies, zones, vdis, guests, ops, depth, regions (how many of those
-// drawn, or all of them as first+sectors with commas), chaos_ms, faults (names with commas, or none), mix and aims (likewise),
-// final_power, check_every, and the keys of full_text. False if it is not understood.
+// drawn, or all of them as first+sectors with commas), chaos_ms, faults (names with commas, or none), mix and aims
+// (likewise), final_power, check_every, and the keys of full_text. False if it is not understood.
 // This is how a full text is restored, so a word may undo earlier ones. For other lists of words, see words.hpp.
 bool apply_override(Config& config, std::string_view word);
 // Names with commas, or "none".

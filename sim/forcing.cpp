@@ -110,6 +110,12 @@ class Forcer {
   }
 
   void fit_parameters() {
+    if (config_.default_timeouts && config_.chaos > seconds(60) && has_busy_operators(config_)) {
+      if (!request_.has("chaos_ms")) config_.chaos = seconds(20);
+      if (!request_.has("gap_ms")) config_.fault_gap = seconds(2);
+      if (!request_.has("length_ms")) config_.fault_length = seconds(8);
+      if (!request_.has("think_max")) config_.workload.think_max /= 32;
+    }
     if (!request_.has("drift_ppm")) {
       FeatureDraw draw{decisions_, config_};
       if (request_.displaces(*find_feature("drift"))) config_.drift_ppm = 0;
@@ -207,6 +213,10 @@ class Forcer {
 };
 
 }  // namespace forcing
+
+bool has_busy_operators(const Config& c) {
+  return c.snapshots || c.operates || c.pools || c.checks || c.moves || c.holders;
+}
 
 Config force(const Config& drawn, const Request& request, std::uint64_t seed) {
   const Config config = forcing::Forcer(drawn, request, seed).config();

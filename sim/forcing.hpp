@@ -13,4 +13,7 @@ namespace sd::sim {
 // The result may still lack something, for example if the words contradict each other; words.hpp checks that.
 Config force(const Config& drawn, const Request& request, std::uint64_t seed);
 
+// They would make a run of several simulated minutes too slow.
+bool has_busy_operators(const Config& config);
+
 }  // namespace sd::sim

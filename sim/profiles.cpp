@@ -172,8 +172,7 @@ class Drawing {
     c.fault_gap *= 2;
     c.fault_length *= 3;
     c.workload.op_timeout = seconds(30);
-    const bool has_operators = c.snapshots || c.operates || c.pools || c.checks || c.moves || c.holders;
-    if (has_operators || below(Site::long_run, 16) != 0) return;
+    if (has_busy_operators(c) || below(Site::long_run, 16) != 0) return;
     c.chaos = milliseconds(c.grace_ms) + seconds(60);
     c.fault_gap = seconds(20);
     c.fault_length = 16 * c.chaos;

@@ -154,7 +154,7 @@ constexpr Steering of_two_clusters[] = {
 
 constexpr std::string_view small_disaster =
     "coded=0 drives=0 extents=0 shards=0 snapshots=0 conversions=0 full_drives=0 restarts=0 majority=0 directories=0 "
-    "returns=1 twice=0 hasty=1 trims=0";
+    "returns=1 twice=0 hasty=1 trims=0 mirror=0";
 
 constexpr Steering of_disasters[] = {
     {SimBug::old_copy_outranks_marker, "drives=1 full_drives=1 hasty=0"},

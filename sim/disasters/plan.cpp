@@ -17,17 +17,17 @@ constexpr std::array switches{Switch{"coded", &Plan::coded, 35},
                               Switch{"extents", &Plan::extents, 40},
                               Switch{"shards", &Plan::shards, 15},
                               Switch{"snapshots", &Plan::snapshots, 50},
-                              Switch{"conversions", &Plan::conversions, 10},
-                              Switch{"full_drives", &Plan::full_drives, 20},
+                              Switch{"conversions", &Plan::conversions, 20},
+                              Switch{"full_drives", &Plan::full_drives, 30},
                               Switch{"restarts", &Plan::restarts, 40},
                               Switch{"majority", &Plan::majority, 25},
-                              Switch{"directories", &Plan::directories, 8},
+                              Switch{"directories", &Plan::directories, 12},
                               Switch{"returns", &Plan::returns, 70},
-                              Switch{"twice", &Plan::twice, 15},
+                              Switch{"twice", &Plan::twice, 30},
                               Switch{"hasty", &Plan::hasty, 70},
                               Switch{"huge", &Plan::huge, 5},
-                              Switch{"trims", &Plan::trims, 20},
-                              Switch{"mirror", &Plan::mirror, 0}};
+                              Switch{"trims", &Plan::trims, 35},
+                              Switch{"mirror", &Plan::mirror, 8}};
 
 std::string word_of(const Switch& each, bool on) { return std::string(each.name) + (on ? "=1" : "=0"); }
 

@@ -70,7 +70,7 @@ bool clog(Injector& in, FaultClass kind) {
 
 bool stall_shards(Injector& in, FaultClass kind) {
   NodeMachine& machine = in.node(in.any_node());
-  const std::uint32_t count = machine.options().shards + machine.options().store_loops;
+  const auto count = static_cast<ShardIndex>(machine.options().shards + machine.options().store_loops);
   if (!machine.running() || count < 2) return false;
   // Shard 0 has the links for leases, so to the other nodes its stall looks like a cut.
   const bool first_hangs = in.choose(8) == 0 && !in.any_active(network_cuts);

@@ -3,8 +3,8 @@
 // - A planned switch-over loses no acknowledged write, never leaves two primaries, and hands over no known damage.
 // - A verification with a short period completes.
 // - A side that was promoted keeps its VDIs until the other side has them, or until its operator discards them.
-// - An undisturbed transfer sends at most 1.2 times the changed blocks, also after a failback. Its verification finds no
-//   difference, which it would repair in silence.
+// - An undisturbed transfer sends at most 1.2 times the changed blocks, also after a failback. Its verification finds
+//   no difference, which it would repair in silence.
 // - With correct clocks, the lag is the age of the target's cut, and a finding beyond its limit.
 #pragma once
 #include <array>

@@ -9,7 +9,7 @@ namespace sd::sim::protection {
 
 namespace {
 
-// A dense run has one topic, which decides how likely each switch is.
+// A dense run has one or two topics, which decide how likely each switch is.
 namespace topic {
 enum : std::uint8_t { groups = 1, clocks = 2, backups = 4, transfers = 8, roles = 16, repairs = 32 };
 constexpr unsigned count = 6;
@@ -121,8 +121,9 @@ bool is_valid(const std::string& word) {
 bool loses_drives(const Request& request) { return request.has("faults") && (request.faults() & bit(disk_loss)) != 0; }
 
 void draw_switches(Decisions& decisions, const Request& request, Plan& plan) {
-  const bool dense = request.number("dense").value_or(decisions.choose(Site::config, 3)) != 0;
-  const unsigned chosen = 1u << decisions.choose(Site::config, topic::count);
+  const bool dense = request.number("dense").value_or(decisions.choose(Site::config, 8)) != 0;
+  unsigned chosen = 1u << decisions.choose(Site::config, topic::count);
+  chosen |= 1u << decisions.choose(Site::config, topic::count);
   for (const Switch& each : switches) {
     const std::uint64_t dense_percent = (each.mostly_in & chosen) != 0 ? 85 : (each.often_in & chosen) != 0 ? 40 : 6;
     plan.*each.flag = decisions.choose(Site::config, 100) < (dense ? dense_percent : each.percent);
