@@ -56,8 +56,9 @@ bool Context::is_newer_than_lost_drives(Vid vid) const {
          vdi->created_index > std::min(reported->second, state.declared_at);
 }
 
-// After a restart the node no longer knows the log index of a loss. But it did not lose a redundant drive while it was the
-// only replica, and it knows the last process that had any other lost drive. So this clean period began after all losses.
+// After a restart the node no longer knows the log index of a loss. But it did not lose a redundant drive while it was
+// the only replica, and it knows the last process that had any other lost drive. So this clean period began after all
+// losses.
 static bool was_clean_alone_since_losses(const Context& context, const cluster::Placement::Period& clean, Oid oid) {
   const std::size_t copies = context.redundancy(oid).size();
   const Incarnation then = clean.incarnation(context.self);

@@ -297,8 +297,7 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
     const bool wanted = disk && disk->use == DiskUse::leaving;
     log(fx, LogLine::Level::error, "drive " + path + " is no longer used; its objects are recovered from other nodes");
     further_.gone(number, wanted ? Departure::unplugged : Departure::failed, true,
-                  wanted ? DiskStatus::was_not_drained : DiskStatus::has_failed, fx.disk, joined,
-                  redundant);
+                  wanted ? DiskStatus::was_not_drained : DiskStatus::has_failed, fx.disk, joined, redundant);
     detach_wanted_.push_back(number);
   }
   tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);
