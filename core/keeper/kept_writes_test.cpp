@@ -56,6 +56,39 @@ TEST(KeptWrites, AReplayHasTheNewestUnflushedContentsOfEachByte) {
   }
 }
 
+TEST(KeptWrites, AReplaySkipsOnlyTheSectorsThatHaveAFailedWrite) {
+  BufferPool pool;
+  const auto sectors = [&](std::string_view letters) {
+    std::string bytes;
+    for (const char letter : letters) bytes.append(512, letter);
+    return Payload{pool.copy_of(std::as_bytes(std::span(bytes)))};
+  };
+  const auto write = [&](std::uint64_t sector, std::string_view letters) {
+    IoRequest change;
+    change.kind = IoRequest::Kind::write;
+    change.offset = 512 * sector;
+    change.length = 512 * letters.size();
+    change.payload = sectors(letters);
+    return change;
+  };
+  KeptWrites kept;
+  const auto replay_after_reading = [&](std::string_view found) {
+    EXPECT_EQ(kept.to_read(4096).size(), 1U);
+    kept.on_read(0, sectors(found));
+    std::string letters = "....";
+    for (const IoRequest& change : kept.to_replay(4096))
+      letters.replace(change.offset / 512, change.length / 512, change.length / 512, change.payload.front().text()[0]);
+    return letters;
+  };
+  IoRequest first = write(0, "aaaa"), failed = write(0, "bbb"), elsewhere = write(6, "x"), later = write(2, "c");
+  kept.add(0, first);
+  kept.add_failed(0, failed);
+  kept.add_failed(0, elsewhere);
+  kept.add(0, later);
+  EXPECT_EQ(replay_after_reading("bab"), ".aca");
+  EXPECT_EQ(replay_after_reading("zzz"), "aaca") << "a second power loss has taken the failed write too";
+}
+
 TEST(KeptWrites, AFlushDropsOnlyWhatWasAcknowledgedBeforeIt) {
   KeptWrites kept;
   const auto trim = [&](std::uint64_t offset) {
