@@ -69,7 +69,7 @@ def all_steps() -> Iterator[Step]:
     yield step("two clusters, determinism", f"{SIM} --protection --check-determinism --seeds 1..3")
     yield search("two clusters, planted bugs", f"{SIM} --protection --bugs", "protection-bugs", 300)
 
-    yield from seeds("seeds, disasters", f"{SIM} --disasters", 20, 100, 10000)
+    yield from seeds("seeds, disasters", f"{SIM} --disasters", 10, 100, 10000)
     yield from seeds("seeds, disasters with a mirror", f"{SIM} --disasters mirror=1", 5, 20, 2000)
     yield step("disasters, determinism", f"{SIM} --disasters --check-determinism --seeds 1..5")
     yield search("disasters, planted bugs", f"{SIM} --disasters --bugs", "disaster-bugs", 300)

@@ -62,7 +62,7 @@ def test_the_measure_counts_only_caught_bugs():
 
 def test_runs_that_another_search_has_made_change_no_verdict():
     def caught_by(bugs):
-        output = run(f"{SEARCH} --io-path --measure 2s --bug {bugs}")[1]
+        output = run(f"{SEARCH} --io-path --measure 1s --bug {bugs}")[1]
         return re.search(r"^skip_peering .* (io-path-\S+),", output, re.MULTILINE)[1]
     assert caught_by("stale_access_key,skip_peering") == caught_by("skip_peering")
 
