@@ -209,8 +209,10 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
     if (index && belongs) {
       if (!may_read_index()) return true;
       candidate.why = Why::own_index;
+    } else if (belongs && candidate.why != Why::orphan) {
+      if (!vdi->redundancy(oid).coded() || store_.strips(oid).size() < 2 || SD_BUG(keep_replaced_strip)) return true;
+      candidate.why = Why::replaced_strip;
     } else if (candidate.why != Why::orphan) {
-      if (belongs) return true;
       candidate.why = Why::elsewhere;
       candidate.left = acting;
       if (acting.size() < vdi->redundancy(oid).size() && !SD_BUG(collect_early)) {  // not redundant without this one
@@ -274,6 +276,7 @@ void Collector::ask(Time now, std::uint64_t id, Candidate& candidate, Requests& 
   if (candidate.step == Candidate::Step::collect) {
     request.op = peer::ObjectRequest::Op::collect;
     request.version = candidate.info.version;
+    request.strip = candidate.current_strip;
   } else if (candidate.step == Candidate::Step::flush) {
     request.op = peer::ObjectRequest::Op::flush;
     request.oid = Oid::inode(request.vid);
@@ -349,6 +352,8 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
   switch (candidate.step) {
     case Candidate::Step::look:
       if (!reply.exists || candidate.why == Why::own_index) break;
+      if (candidate.why == Why::replaced_strip && (reply.incomplete || reply.strip == 0)) break;
+      if (candidate.why == Why::replaced_strip) candidate.current_strip = reply.strip;
       candidate.info.version = reply.newest().is_marker() ? Version{} : reply.newest();
       if (candidate.why == Why::leftover && cluster::is_of_lost_changes(state_, candidate.info.version)) {
         found_lost_changes_ = state_.lost_changes == cluster::LostChanges::none;

@@ -1,5 +1,5 @@
 // Removes what this member stores and nobody can need: copies that belong elsewhere by now, leftovers of deleted disks,
-// objects that no index names.
+// objects that no index names, and strips that another strip of the same object has replaced.
 //
 // The danger is the last good copy. So no object is looked at before the cluster log says that it is redundant in the
 // current epoch and no older one matters; and a copy that belongs elsewhere goes only after each of its acting
@@ -66,13 +66,14 @@ class Collector {
   static constexpr std::uint32_t page_entries = limits::block_size / limits::index_entry_size;
 
   // own_index: it belongs here, unless it is of a deleted VDI with the same number. The query then removes it.
-  enum class Why : std::uint8_t { elsewhere, leftover, orphan, own_index };
+  enum class Why : std::uint8_t { elsewhere, leftover, orphan, own_index, replaced_strip };
   struct Candidate {
     enum class Step : std::uint8_t { look, verify, repair, flush, collect } step = Step::look;
     Why why{};
     Oid oid;
     ObjectInfo info;
     std::uint64_t generation = 0;  // orphan: see Page
+    std::uint8_t current_strip = 0;  // replaced_strip: the one that stays
     ActingSet left;                // to be asked yet; the last one is being asked
     Time asked_at = 0;
   };

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "core/background/collector.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/cluster/some_members.hpp"
 #include "core/store/testing/store_bench.hpp"
 
@@ -120,6 +121,42 @@ TEST_F(CollectorSteps, AnOrphanIsOldAndNamedByNoMember) {
       EXPECT_FALSE(removes_orphan(owned_at - 1, [&](std::size_t i, peer::ObjectReply& reply) {
         if (i == member) doubt(reply);
       })) << member;
+}
+
+// A power loss can undo the removal that ends a rebuild, and a drive that is taken back brings its old strips.
+bool removes_replaced_strip(bool current_is_complete) {
+  constexpr NodeId self = 1;
+  testing::StoreBench store(testing::small_journal());
+  cluster::State state = cluster::testing::some_members(3);
+  state.apply(10, {0, 1, 0, cluster::Format{9, 1, false}});
+  state.apply(20, {0, 1, 0, cluster::CreateVdi{"disk", 1U << 30, 0, Redundancy{2, 1}.policy()}});
+  const Oid oid = Oid::data(state.find("disk")->vid, 0);
+  const Version current{Version::generation_of(20, 0), 2};
+  store.store_empty({oid, 1}, {current.generation, 1});
+  store.store_empty({oid, 2}, current);
+  const Disks disks(*store.store, store.pool);
+  const cluster::Placement placement(state);
+  Collector collector(self, disks, state, placement);
+  Collector::Requests out;
+  collector.tick(0, true, out);
+  for (std::size_t i = 0; i < out.size(); ++i) {
+    const auto [member, request] = out[i];
+    if (request.op == Op::collect) return member == self && request.strip == 2 && request.version == current;
+    peer::ObjectReply reply = peer::addressed_reply(request);
+    reply.generation = request.generation;
+    reply.exists = true;
+    reply.incomplete = !current_is_complete;
+    reply.version = current;
+    reply.strip = 2;
+    if (request.op == Op::read) reply.payload = {store.pool.copy_of(std::string(limits::block_size, '\1'))};
+    collector.on_reply(0, member, std::move(reply), out);
+  }
+  return false;
+}
+
+TEST(CollectorOfStrips, RemovesThoseThatACompleteOneHasReplaced) {
+  expect_only_bug_breaks(SimBug::keep_replaced_strip, [] { return removes_replaced_strip(true); });
+  EXPECT_FALSE(removes_replaced_strip(false));
 }
 
 }  // namespace collector_steps_test

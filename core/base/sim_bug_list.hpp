@@ -419,6 +419,8 @@
   X(safety_ignores_reservations, "a node that is about to be stopped counts as running")                              \
   X(safety_ignores_minimum, "a stop is called safe although writes would wait for min-copies")                        \
   X(reservation_is_not_judged, "two operators who ask at once both get a yes")                                        \
+  X(admit_without_log, "a node with a rebuilt data directory is let in before it may vote again")                     \
+  X(keep_replaced_strip, "a node keeps an outdated strip beside its current one")                                     \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/sim_bug.hpp"
+
 namespace sd::control {
 
 namespace {
@@ -14,6 +16,8 @@ constexpr Time forgotten_after = seconds(10);
 
 peer::JoinRequest Joining::request() const {
   const Options& o = context_.options;
+  // A rebuilt node asks only to find the leader. What an earlier start has stored of the log does not count yet.
+  const bool has_log = !context_.identity.has_lost_log() || SD_BUG(admit_without_log);
   return {context_.self(),
           context_.identity.incarnation(),
           o.address,
@@ -21,7 +25,7 @@ peer::JoinRequest Joining::request() const {
           o.vnodes,
           o.witness,
           false,
-          context_.raft->durable_index(),
+          has_log ? context_.raft->durable_index() : 0,
           context_.identity.shown(),
           o.has_keys,
           o.levels.newest,

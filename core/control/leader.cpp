@@ -168,6 +168,8 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
     return;
   // What it has acknowledged to this leader, in whatever incarnation, is gone from its disk: the log tells it so.
   if (request.durable < raft.match(request.id) && !SD_BUG(accept_lost_log)) return;
+  // A member can be promoted, and this one may not vote.
+  if (known && request.durable == 0 && !SD_BUG(accept_lost_log) && !SD_BUG(admit_without_log)) return;
   cluster::Member member;
   member.id = request.id;
   member.incarnation = request.incarnation;

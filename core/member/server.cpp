@@ -89,7 +89,9 @@ void Server::start(NodeId from, Request&& request, bool copying) {
   }
   if (changes(request) && (refused(request) || waits_for_first(from, request))) return;
   if (changes(request) || op == Op::read) context_.throttle.on_foreground(context_.now);
-  if (op == Op::collect && copying) {
+  // A rebuild may have replaced the strip that is to stay.
+  if (op == Op::collect &&
+      (copying || (request.strip != 0 && std::ranges::count(context_.store.strips(request.oid), request.strip) == 0))) {
     context_.answer(from, context_.reply_to(request, Status::busy, std::nullopt));
     return;
   }
@@ -129,7 +131,7 @@ void Server::begin(std::uint64_t id, Served& served) {
   const Time now = context_.now;
   StoreEffects& out = context_.out->store;
   const ObjectKey key = context_.key_of(r.oid, r.strip);
-  served.request.strip = key.strip;
+  const std::uint8_t spared = std::exchange(served.request.strip, key.strip);
   served.began = now;
   switch (r.op) {
     case Op::write:
@@ -167,9 +169,12 @@ void Server::begin(std::uint64_t id, Served& served) {
     case Op::fetch: store.read_chunk(now, id, key, r.offset / limits::chunk_size, out); return;
     case Op::collect:
     case Op::remove:
-      context_.unreadable.erase(r.oid);
       served.step = Step::each_strip;
       served.strips = store.strips(r.oid);
+      if (r.op == Op::collect && spared != 0)
+        std::erase(served.strips, spared);
+      else
+        context_.unreadable.erase(r.oid);
       if (served.strips.empty()) served.strips.push_back(0);
       remove_strip(id, served);
       return;

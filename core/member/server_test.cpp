@@ -69,6 +69,22 @@ TEST(ReplicaLeftovers, AQueryDoesNotRemoveACopyThatEndsMeanwhile) {
   });
 }
 
+TEST(ReplicaLeftovers, ARemovalSparesTheCurrentStrip) {
+  Members m(1, Redundancy{2, 1}.policy());
+  StoreBench& b = m.at(1);
+  for (const std::uint8_t strip : {1, 2}) b.store_empty({oid, strip}, v1);
+  const auto remove_all_but = [&](std::uint8_t strip) {
+    ObjectRequest removal = request_for(ObjectRequest::Op::collect, v1);
+    removal.strip = strip;
+    return m.ask(1, removal).status;
+  };
+  EXPECT_EQ(remove_all_but(3), Status::busy);
+  EXPECT_EQ(m.disks(1).strips(oid).size(), 2U);
+  EXPECT_EQ(remove_all_but(2), Status::ok);
+  EXPECT_EQ(m.disks(1).strips(oid).size(), 1U);
+  EXPECT_EQ(query(m).strip, 2);
+}
+
 // The replica has a copy, and has lost flushed writes of the present epoch.
 ObjectReply query_after_lost_writes(Level level, bool is_incomplete = false) {
   Members m(1);

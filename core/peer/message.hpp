@@ -238,7 +238,7 @@ struct ObjectRequest {
     // replace damaged blocks of [offset, offset + length) by what `helpers` have; answer: damaged if some stay so,
     // behind if the copy is incomplete; version, exists, `read`, and `chunks`: which of them hold blocks
     repair,
-    collect,  // the object goes away if it is still at `version`, and is not being pulled
+    collect,  // the object goes away if it is still at `version`, and is not being pulled; `strip` must stay
     // from a member to the owner: its copy is not whole, and nobody is making it so; or, with a `version`: that one of
     // an earlier generation is still pending, and in the way. No answer
     lost,

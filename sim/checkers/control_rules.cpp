@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/compat/commands.hpp"
 #include "core/raft/raft.hpp"
 #include "sim/machines/node_machine.hpp"
 
@@ -28,6 +29,28 @@ std::string check_leader(const NodeMachine& leader, std::uint64_t committed) {
   for (std::uint64_t index = log.commit_index() + 1; index < log.config_index(); ++index)
     is_early = is_early || log.entry(index).kind == raft::Entry::Kind::config;
   return is_early ? leader.name() + " changes the voters while an earlier change may be in flight" : "";
+}
+
+std::string check_admissions(const NodeMachine& leader, std::uint64_t appended,
+                             std::span<const std::unique_ptr<NodeMachine>> nodes) {
+  const raft::Raft& log = *NodeInvariants::log_of(*leader.node());
+  const auto lacks_log = [&](NodeId id, Incarnation incarnation) {
+    return std::ranges::any_of(nodes, [&](const auto& machine) {
+      const raft::Raft* own = machine->running() ? NodeInvariants::log_of(*machine->node()) : nullptr;
+      if (!own || machine->standing().id != id) return false;
+      const NodeStatus status = machine->node()->status(machine->local_time());
+      return status.incarnation == incarnation && (status.has_lost_log || own->durable_index() == 0);
+    });
+  };
+  for (std::uint64_t index = std::max(appended, log.snapshot_index()) + 1; index <= log.last_index(); ++index) {
+    const raft::Entry& entry = log.entry(index);
+    if (entry.term != log.term() || entry.kind != raft::Entry::Kind::command) continue;
+    const auto command = compat::decode_command(entry.data);
+    const auto* join = command ? command->body.get_if<cluster::Join>() : nullptr;
+    if (join && lacks_log(join->member.id, join->member.incarnation))
+      return leader.name() + " admits a node that holds no log";
+  }
+  return "";
 }
 
 std::string check_lease(const NodeMachine& machine, const cluster::State& newest) {

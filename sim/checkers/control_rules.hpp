@@ -1,6 +1,8 @@
 // Rules of the control plane. A breach does harm only if further faults follow in a rare order, so each is checked
 // where it is made. Each function returns what is wrong, or an empty string.
 #pragma once
+#include <memory>
+#include <span>
 #include <string>
 
 #include "core/cluster/state.hpp"
@@ -12,6 +14,11 @@ class NodeMachine;
 // A leader commits only up to an entry of its own term, and changes the voters one committed step at a time.
 // `committed` is its commit index at an earlier time of the same leadership.
 std::string check_leader(const NodeMachine& leader, std::uint64_t committed);
+
+// The leader's entries after `appended` admit only processes that hold a log of their own, since a member can be
+// promoted.
+std::string check_admissions(const NodeMachine& leader, std::uint64_t appended,
+                             std::span<const std::unique_ptr<NodeMachine>> nodes);
 
 // No shard serves once any node has applied the removal of its process.
 std::string check_lease(const NodeMachine& machine, const cluster::State& newest);

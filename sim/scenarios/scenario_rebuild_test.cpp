@@ -122,6 +122,37 @@ std::string meets_an_outdated_voter() {
 
 TEST(RebuiltDirectory, DoesNotVoteBeforeItHasCaughtUp) { EXPECT_EQ(meets_an_outdated_voter(), ""); }
 
+// The rebuilt node's state copy is newer than the log that a forced recovery has kept, so it exits. A service manager
+// restarts it at once. As the second voter it would take the majority with it.
+std::string exits_again_and_again() {
+  Scenario s(with_drives({}));
+  s.world().restarts_after_exits = false;
+  fill(s);
+  const NodeId rebuilt = s.status(2).id;
+  s.cut_power({0});
+  s.run(4 * s.lease_end());
+  EXPECT_EQ(s.create_disk("late", 2), "");
+  s.run(seconds(12));
+  s.cut_power({1});
+  lose_directory(s, 2);
+  s.start({0});
+  s.run(4 * s.lease_end());
+  EXPECT_EQ(s.machine(0).found_anew(), "");
+  s.run(4 * s.lease_end());
+  for (unsigned start = 0; start < 16; ++start) {
+    s.run(milliseconds(7) * start);  // its request to join races with the leader's heartbeat
+    s.start({2});
+    if (!s.until([&] { return !s.machine(2).running() || s.state(0).is_up(rebuilt); })) return "it does not exit";
+    if (s.state(0).is_up(rebuilt)) return "it is a member";
+  }
+  s.run(4 * s.lease_end());
+  return s.leader() == 0 ? s.trouble() : "the cluster has no leader";
+}
+
+TEST(RebuiltDirectory, IsNoMemberUntilItMayVote) {
+  expect_only_with_bug(SimBug::admit_without_log, exits_again_and_again);
+}
+
 // Only the lost identity knew that the drive was dropped. The other replicas of its objects are away.
 std::string returns_with_a_dropped_drive() {
   Scenario s(with_drives({.nodes = 5, .copies = 2, .extent_bytes = 64U << 20}));

@@ -123,6 +123,13 @@ class StoreBench {
     disk.flip_bit(data_file(key), disk.find_block(data_file(key), block) + 77);
   }
 
+  // A complete copy or strip without blocks.
+  void store_empty(ObjectKey key, Version version) {
+    store->begin_sync(now, ++ticket, key, fx);
+    wait(ticket);
+    store->end_sync(now, ++ticket, key, version, {}, fx);
+    wait(ticket);
+  }
   StoreDone write(Oid oid, Version version, Version prev, std::uint32_t offset, Slice data) {
     store->write(now, ++ticket, oid, version, prev, offset, std::move(data), fx);
     return wait(ticket);
