@@ -54,6 +54,7 @@ inline constexpr Topic topics[] = {
   // The control plane
   {4, "ops=10 length_ms=2500 gap_ms=200 chaos_ms=10000 aims=proposal,epoch",
    "clog clog partition one_way pause leader_pair crash stop stall slow_net drift clock_jump"},
+  {1, "length_ms=6000 chaos_ms=8000", "bridge"},
   {4, "ops=30 chaos_ms=8000", "wipe old_image old_image lose_majority replace drain renumber safe_stop label_rot"},
   {2, "pools=1 pool_nodes=2 ops=30 chaos_ms=8000", "relabel rack_loss kill"},
   {2, "ops=200", "slow_node slow_node narrow hang"},

@@ -69,6 +69,7 @@ bool StoredMember::lose_disk(Time now, std::uint64_t applied) {
   disks_->loss_is_noted();
   std::erase_if(fx.store.disk, [&](const DiskOp& op) { return op.file.disk == number; });
   disk_.lose(number);
+  disk_.durability.drive_lost(number);
   seen_.erase(number);
   return true;
 }

@@ -37,13 +37,18 @@ std::string describe(const Version& version) {
          std::to_string(version.sequence);
 }
 
+std::string describe(Origin origin) {
+  return "origin " + std::to_string(origin.number) + " of node" + std::to_string(origin.gateway);
+}
+
 std::string describe(const Packet& packet) {
   std::string text = std::to_string(packet.from) + "->" + std::to_string(packet.to) + " ";
   if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
     return text + name_of(request->op) + " " + std::to_string(request->id) + " " + to_string(request->oid) +
            (request->strip != 0 ? "_" + std::to_string(request->strip) : "") + " " + std::to_string(request->offset) +
            "+" + std::to_string(request->length) + " " + describe(request->version) + " after " +
-           describe(request->previous) + " in " + std::to_string(request->generation);
+           describe(request->previous) + " in " + std::to_string(request->generation) +
+           (request->origin != Origin{} ? " for " + describe(request->origin) : "");
   if (const auto* reply = std::get_if<peer::ObjectReply>(&packet.message))
     return text + "reply " + std::to_string(reply->id) + " " + std::string(to_string(reply->status)) + " " +
            describe(reply->version) + (reply->pending.empty() ? "" : " .. " + describe(reply->pending.back())) +

@@ -25,6 +25,7 @@ struct Packet {
 std::string kind_of(const cluster::State& state, const peer::ObjectRequest& request);
 std::string kind_of(const cluster::State& state, const peer::Message& message);
 std::string describe(const Version& version);
+std::string describe(Origin origin);
 std::string describe(const Packet& packet);
 
 class Network {

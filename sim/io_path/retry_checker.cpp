@@ -26,15 +26,23 @@ void RetryChecker::on_sent(const Host& from, const Packet& packet) {
       !cluster_.state().find(request->vid) || context_.plan.level < retries_level ||
       request->generation != cluster_.state().generation(request->vid))
     return;
-  if (request->op == ObjectOp::collect && std::ranges::count(cluster_.acting(request->oid), packet.to) > 0)
+  if (request->op == ObjectOp::collect && std::ranges::count(cluster_.acting(request->oid), packet.to) > 0) {
+    drop_changes_after(request->oid, request->version);
     expect_no_retries(from.state, request->oid, "a removal");
-  if (is_change(*request) && request->origin != Origin{}) on_change(from.state, *request);
+  }
+  if (!is_change(*request) || request->version <= objects_[request->oid].newest) return;
+  drop_changes_after(request->oid, request->previous);
+  if (request->origin != Origin{}) on_change(from.state, *request);
+}
+
+// Peering has chosen a version without them, so a retry must apply them.
+void RetryChecker::drop_changes_after(Oid oid, Version kept) {
+  std::erase_if(objects_[oid].changes, [&](const Change& each) { return each.version > kept; });
 }
 
 void RetryChecker::on_change(const cluster::State& state, const peer::ObjectRequest& request) {
   const Oid oid = request.oid;
   Object& object = objects_[oid];
-  if (request.version <= object.newest) return;
   if (std::exchange(object.newest, request.version).generation != request.version.generation) object.recorded.clear();
   std::erase_if(object.changes, [&](const Change& each) { return !needs_record(state, oid, each.origin); });
   const bool is_write = request.op == ObjectOp::write && !request.trims && request.length > 0;
@@ -43,7 +51,7 @@ void RetryChecker::on_change(const cluster::State& state, const peer::ObjectRequ
         request.offset + request.length <= earlier.offset + earlier.length)
       context_.fail("a write to " + to_string(oid) + " starts while a trim of its range can be retried");
   // The range of a strip is not that of the guest's request.
-  object.changes.push_back({request.origin, request.offset, request.length,
+  object.changes.push_back({request.origin, request.version, request.offset, request.length,
                             request.op == ObjectOp::zero && request.trims && request.strip == 0});
   if (std::ranges::count(object.recorded, request.origin) == 0) object.recorded.push_back(request.origin);
   if (object.recorded.size() <= cluster_.options.limits.remembered_writes) return;
@@ -61,7 +69,8 @@ void RetryChecker::on_proposed(const cluster::State& state, const cluster::Comma
 void RetryChecker::expect_no_retries(const cluster::State& state, Oid oid, const char* step) {
   for (const Change& change : objects_[oid].changes)
     if (needs_record(state, oid, change.origin))
-      context_.fail(std::string(step) + " discards a record of " + to_string(oid) + " that a retry needs");
+      context_.fail(std::string(step) + " discards a record of " + to_string(oid) +
+                    " that a retry needs: " + describe(change.origin));
 }
 
 }  // namespace sd::sim::io_path

@@ -18,6 +18,7 @@ class RetryChecker final : public Observer {
  private:
   struct Change {
     Origin origin;
+    Version version;
     std::uint32_t offset = 0, length = 0;
     bool is_trim = false;
   };
@@ -31,6 +32,7 @@ class RetryChecker final : public Observer {
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
   void on_hung_up(const Host& at) override;
   void on_change(const cluster::State& state, const peer::ObjectRequest& request);
+  void drop_changes_after(Oid oid, Version kept);
   void expect_no_retries(const cluster::State& state, Oid oid, const char* step);
   bool needs_record(const cluster::State& state, Oid oid, Origin origin);
 
