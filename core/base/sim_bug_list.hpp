@@ -421,6 +421,7 @@
   X(reservation_is_not_judged, "two operators who ask at once both get a yes")                                        \
   X(admit_without_log, "a node with a rebuilt data directory is let in before it may vote again")                     \
   X(keep_replaced_strip, "a node keeps an outdated strip beside its current one")                                     \
+  X(span_over_known_damage, "each new snapshot reads a lost block again that it has overwritten")                     \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

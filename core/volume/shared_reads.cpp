@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/loss_record.hpp"
 
 namespace sd::volume_detail {
 
@@ -11,6 +12,14 @@ using replication::Op;
 namespace {
 constexpr std::uint32_t shortcut_depth = 2;  // a search is worth its requests from this ObjectMap::Object::depth on
 constexpr std::size_t max_damaged_spans = 4096;
+
+bool may_read_lost_blocks(const cluster::State& state, Vid holder, std::uint32_t index) {
+  if (state.losses.empty() || !state.find(holder) || SD_BUG(span_over_known_damage)) return false;
+  return std::ranges::any_of(cluster::entries_with_loss(state, *state.find(holder)), [&](const cluster::Vdi* entry) {
+    const cluster::LossRanges& ranges = cluster::loss_of(state, entry->vid)->ranges;
+    return ranges.lost.covers(index) || ranges.damaged.covers(index) || ranges.suspect.covers(index);
+  });
+}
 }  // namespace
 
 // Each run of blocks with the same holder is read by itself.
@@ -122,7 +131,9 @@ SharedReads::Run SharedReads::span_of(std::uint32_t index, std::span<const Run> 
     span.length = run.offset + run.length - span.offset;
   }
   const bool pays = span.holder && wanted < span.length && 2 * wanted >= span.length;
-  return pays && span.offset + span.length <= ancestors_.shared(index, *span.holder) ? span : Run{};
+  if (!pays || span.offset + span.length > ancestors_.shared(index, *span.holder)) return {};
+  // A lost block between the runs would be reported again, and a mirror would never stop checking the object.
+  return may_read_lost_blocks(context_.state, *span.holder, index) ? Run{} : span;
 }
 
 void SharedReads::read_runs(std::uint64_t id, std::uint32_t index, std::span<const Run> runs) {

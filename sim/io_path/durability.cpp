@@ -53,13 +53,19 @@ void DurabilityChecker::on_answered(const Host& at, const IoDone& done) {
   const auto [kind, vid, begin, end] = request.mapped();
   if (kind == IoRequest::Kind::flush) return on_flushed(state_, vid, done.ticket);
   if (kind != IoRequest::Kind::write && kind != IoRequest::Kind::zero) return;
-  // A guest's request does not show its origin. Other requests to that range are unanswered, or were abandoned.
+  // A guest's request does not show its origin. Other requests to that range are unanswered, or were abandoned. Those
+  // count only if they are complete.
+  const auto is_in_flight = [&](const Change& change) {
+    return std::ranges::any_of(volatile_, [&](const Write& write) {
+      return write.change == &change && write.acknowledged == 0 && !write.member_left;
+    });
+  };
   for (const Write& write : volatile_) {
     Change& change = *write.change;
     const std::uint64_t object = std::uint64_t{write.oid.index()} * limits::object_size;
     if (change.promised_at == 0 && write.acknowledged != 0 && change.origin.gateway == at.id &&
         change.sent_at >= done.ticket && begin < object + limits::object_size && object < end &&
-        at.receipt_for(write.oid, change.origin.number).unanswered == 0)
+        at.receipt_for(write.oid, change.origin.number).unanswered == 0 && !is_in_flight(change))
       change.promised_at = last_ticket_;
   }
 }

@@ -58,6 +58,7 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
   write.minimum = cluster::min_replicas(from.state, *vdi);
   if (vdi->sealed && !vdi->unflushed) fail("a guest writes to a sealed snapshot");
   if (request.op != ObjectOp::write || request.generation != cluster_.state().generation(request.vid)) return;
+  if (context_.plan.level < retries_level && context_.plan.discards_records()) return;
   const Write* earlier = std::exchange(attempts_[{request.origin, request.oid.index()}], &write);
   if (earlier && earlier->taken_by == earlier->sent_to) fail("a write is applied again");
 }

@@ -1,7 +1,8 @@
 // Checks what owners and collectors send, so that no further fault is needed to show a mistake:
 // - One node at a time serves a VDI. A read needs a lease, and waits for overlapping writes.
 // - A version names one write. It goes to no fewer replicas than the minimum, and a guest's never to a sealed snapshot.
-// - A guest's write that all its replicas have taken is not applied again, unless they may have lost it.
+// - A guest's write that all its replicas have taken is not applied again, unless they may have lost it, or
+//   the format level lets background jobs discard its record.
 // - A collector removes a misplaced copy only in a clean range, whose acting replicas have one.
 #pragma once
 #include "sim/io_path/cluster.hpp"

@@ -149,6 +149,34 @@ TEST(LostSharedBlock, FailsOnlyTheRequestsThatNeedIt) {
   }
 }
 
+// Reads merge the runs of an ancestor. Each cut of a mirror would report the block between them as new damage.
+std::string reads_around_an_overwritten_lost_block() {
+  Scenario s({.nodes = 4, .copies = 2, .objects = 2});
+  const auto damage_met = [&] {
+    std::uint64_t blocks = 0;
+    for (std::uint32_t node = 0; node < 4; ++node) blocks += s.machine(node).standing().damaged_blocks;
+    return blocks;
+  };
+  fill_and_restart(s);
+  EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", "old"}), "");
+  damage_sector(s, 16, {0, 1, 2, 3});
+  EXPECT_EQ(s.write(0, 16, 8), Answer::ok);
+  EXPECT_EQ(s.read(0, 0, 64), Answer::ok);
+  s.run(seconds(10));
+  for (const char* tag : {"a", "b", "c"}) {  // deep enough for reads that skip the entries between
+    EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", tag}), "");
+    EXPECT_EQ(s.write(0, 16, 8), Answer::ok);
+  }
+  const std::uint64_t before = damage_met();
+  EXPECT_GT(before, 0U);
+  EXPECT_EQ(s.read(0, 0, 64), Answer::ok);
+  return damage_met() == before ? s.trouble() : "the lost block is read again";
+}
+
+TEST(LostSharedBlock, IsNotReadAgainOnceItIsOverwritten) {
+  expect_only_with_bug(SimBug::span_over_known_damage, reads_around_an_overwritten_lost_block);
+}
+
 TEST(LostSharedBlock, IsReplacedByATrimThatKeepsItsNeighbours) {
   for (const std::uint32_t strips : {1u, 2u}) {
     Scenario s({.nodes = 4, .copies = 2, .data_strips = strips, .objects = 2});
