@@ -3,6 +3,8 @@
 #include <charconv>
 #include <ranges>
 
+#include "sim/step_watchdog.hpp"
+
 namespace sd::sim {
 
 namespace {
@@ -37,6 +39,7 @@ Branching::Branching(Branches planned, Trigger trigger) : planned_(std::move(pla
 Branching::~Branching() { current_branching = nullptr; }
 
 std::optional<std::uint64_t> Branching::on_step() {
+  StepWatchdog::on_step();
   if (!current_branching) return std::nullopt;
   Branching& run = *current_branching;
   ++run.step_;

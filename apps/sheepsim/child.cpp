@@ -18,6 +18,8 @@
 #include <cstring>
 #include <ctime>
 
+#include "sim/step_watchdog.hpp"
+
 namespace sd::sim {
 
 namespace children {
@@ -84,6 +86,12 @@ Branching::Trigger trigger_of(const Job& job, Shared& shared) {
   };
 }
 
+// Slow builds get a longer limit for the run, and so for a step.
+Report run_watched(const Job& job, Shared& shared) {
+  const StepWatchdog watchdog(std::chrono::seconds(std::max(5U, job.options.seconds_per_seed / 24)));
+  return run_here(job.seed, job.options, nullptr, false, trigger_of(job, shared));
+}
+
 [[noreturn]] void serve(int socket, Shared& shared) {
   static std::uint64_t* const hash = &shared.hash;
   ::signal(SIGABRT, [](int) { *hash = World::latest_hash(); });
@@ -95,7 +103,7 @@ Branching::Trigger trigger_of(const Job& job, Shared& shared) {
     ::setitimer(ITIMER_PROF, &limit, nullptr);
     plant(job.options.bug);
     coverage::reset();
-    const Report report = run_here(job.seed, job.options, nullptr, false, trigger_of(job, shared));
+    const Report report = run_watched(job, shared);
     const itimerval no_limit{};
     ::setitimer(ITIMER_PROF, &no_limit, nullptr);
     shared.hit_count = coverage::collect(shared.hits());

@@ -422,6 +422,8 @@
   X(admit_without_log, "a node with a rebuilt data directory is let in before it may vote again")                     \
   X(keep_replaced_strip, "a node keeps an outdated strip beside its current one")                                     \
   X(span_over_known_damage, "each new snapshot reads a lost block again that it has overwritten")                     \
+  X(restart_keeps_error, "a mirror that was restarted still shows the error that advised the restart")                \
+  X(full_journal_stays_in, "a node that cannot even record its exclusion stays in the write path")                    \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

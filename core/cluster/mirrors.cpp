@@ -186,6 +186,8 @@ Result perform(State& state, std::uint64_t index, const ControlMirror& control) 
   switch (control.action) {
     case sync:
       if (control.force) supersede_cuts(mirror);
+      // The error would go on advising a restart, and each one would abandon the transfer of the last.
+      if (control.force && state.level >= disasters_level && !SD_BUG(restart_keeps_error)) mirror.error.clear();
       mirror.cut_wanted = true;
       break;
     case promote:

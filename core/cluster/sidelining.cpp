@@ -80,6 +80,12 @@ bool can_do_without(const State& state, const Member& member, std::uint8_t losse
 
 bool can_spare(const State& state, const Member& member) { return can_do_without(state, member, 1); }
 
+bool leaves_when_full(const State& state, NodeId id) {
+  const Member* member = state.member(id);
+  return state.level >= operations_level && state.may_sideline() && member && member->takes_writes() &&
+         can_spare(state, *member) && !SD_BUG(full_journal_stays_in);
+}
+
 bool may_stay_out(const State& state, const Member& member) {
   return can_do_without(state, member, member.probation.cause == Probation::Cause::flapping ? 0 : 1);
 }

@@ -65,6 +65,8 @@ struct SwitchSidelining {
 //   are in the write path. So neither peering nor a flush depends on it.
 // If `member.placed` is false, the others must also have enough zones for all copies.
 bool can_spare(const State& state, const Member& member);
+// Whether the member asks to be sidelined when it has no space to record that it is excluded from an object's writes.
+bool leaves_when_full(const State& state, NodeId id);
 // As can_spare, but a flapping member stays out even if new writes survive no further loss. They did not while it was
 // down, and a member that drops out again before it has caught up adds no copy.
 bool may_stay_out(const State& state, const Member& member);

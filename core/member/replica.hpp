@@ -17,6 +17,7 @@
 // (server.hpp), a pull (pull.hpp), a repair (repair.hpp) or an exclusion (exclusion.hpp).
 #pragma once
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "core/member/context.hpp"
@@ -63,6 +64,8 @@ class Replica {
   std::size_t pulling() const { return context_.copying.size(); }
   const ReplicaStats& stats() const { return context_.stats; }
   // Objects with blocks that no member had, as they were last read from end to end.
+  // Whether an exclusion has failed for lack of space since the last call.
+  bool take_refused_marker() { return std::exchange(refused_marker_, false); }
   std::size_t unreadable() const { return context_.unreadable.size(); }
   const Throttle& throttle() const { return context_.throttle; }
   // Names an invariant that does not hold; empty if all do.
@@ -109,6 +112,7 @@ class Replica {
   Time next_epoch_request_ = 0;
   bool member_ = false;  // as it was said last
   bool reserve_low_ = false;
+  bool refused_marker_ = false;
   std::uint64_t moved_objects_ = 0;
   bool moved_ = false;  // an object has just moved or caught up, and requests may wait for it
   Time next_tick_ = 0;

@@ -403,6 +403,22 @@ TEST(MirrorRepair, TheFindingOfAPrimaryEndsWhenTheGuestOverwritesTheBlock) {
   EXPECT_EQ(World::findings(w.a), "");
 }
 
+TEST(MirrorRepair, TheAdviceToRestartEndsWithTheRestart) {
+  expect_only_bug_breaks(SimBug::restart_keeps_error, [] {
+    Paired w;
+    w.write(w.a, "x", 0);
+    w.a.lose_block("x", 0);
+    w.sync(w.a);
+    EXPECT_THAT(World::status(w.a).error, HasSubstr("sync --restart"));
+    w.write(w.a, "x", 0);
+    EXPECT_EQ(w.a.ask(MirrorSync{"m", true}), "");
+    const bool has_ended = World::status(w.a).error.empty();
+    w.run();
+    EXPECT_TRUE(w.in_sync());
+    return has_ended;
+  });
+}
+
 TEST(MirrorRepair, DamageOnBothSidesStopsOnlyASwitchOver) {
   Paired w;
   w.lose_and_notice(w.a, 0);

@@ -42,6 +42,9 @@ void Node::Impl::watch_replicas(Time now, Effects& fx) {
     for (auto& command : probations.tick(now, identity.id(), fx.log))
       control.propose_untracked(now, std::move(command));
   const cluster::State& state = control.state();
+  if (replica->take_refused_marker() && cluster::leaves_when_full(state, identity.id()))
+    control.propose_untracked(
+        now, cluster::Sideline{identity.id(), state.epoch(), identity.id(), cluster::Probation::Cause::slow_drive});
   if (!vdis.latency.tick(now, identity.id(), state, serving())) return;
   const ShardCounts all = counts();
   if (const Time remote = all.all_remote_slow; !std::exchange(link_is_slow, remote != 0) && remote != 0)

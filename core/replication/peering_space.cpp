@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/base/sim_probe.hpp"
+#include "core/cluster/sidelining.hpp"
 #include "core/replication/object.hpp"
 
 namespace sd::replication {
@@ -96,7 +97,7 @@ Request Peering::exclusion_request(NodeId member) const {
 
 Next Peering::on_exclusion_reply(Op& op, NodeId from, const Reply& reply) {
   if (reply.status == Status::stale) return {};
-  if (reply.status == Status::no_space) return wait_for_space();
+  if (reply.status == Status::no_space && !cluster::leaves_when_full(context_.state, from)) return wait_for_space();
   if (reply.status != Status::ok) return {Next::Kind::again};
   take(op.waiting_for, from);
   if (!op.waiting_for.empty()) return {};

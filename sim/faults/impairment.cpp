@@ -40,9 +40,13 @@ void Impairment::set(bool on) {
   switch (kind_) {
     case Kind::dead:
     case Kind::crash_loop: return on ? machine.die(false) : machine.start();
-    case Kind::full:
-      drive.capacity = on ? machine.disk.used() + machine.options().reserve_bytes / 8 : config.disk.capacity;
+    case Kind::full: {
+      // A node that cannot be sidelined must keep the space to record its exclusion from each object.
+      const bool is_short_of_markers = world_.spare_copies() < 2 && config.workload.regions.size() > 4;
+      const std::uint64_t left = machine.options().reserve_bytes / 8 * (is_short_of_markers ? 7 : 1);
+      drive.capacity = on ? machine.disk.used() + left : config.disk.capacity;
       return machine.tell_space();
+    }
     case Kind::slow_drive:
       drive = config.disk;
       if (on) drive.read_min = drive.write_min = drive.sync_min = delay_;

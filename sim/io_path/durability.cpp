@@ -102,6 +102,7 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
     expect_durable(state, "a removal", [&](const Write& write) {
       return !write.member_left && is_entry(write, oid.vid(), oid.index(), oid.index() + 1ull);
     });
+  if (request->op == ObjectOp::collect && oid.is_data()) objects_[oid].held.reset();
   if (is_change(*request)) on_write(state, packet.to, *request);
 }
 
@@ -112,6 +113,9 @@ void DurabilityChecker::on_write(const cluster::State& state, NodeId member, con
     rows.sent |= 1U << request.strip;
     if (request.length > rows.length) rows = {request.offset, request.length, rows.sent};
   }
+  if (Object& object = objects_[request.oid]; request.version > object.newest)
+    if (request.previous < std::exchange(object.newest, request.version))
+      object.held.reset();  // peering dropped writes
   if (request.length == 0 || !sent_.emplace(member, request.oid, request.version).second) return;
   const auto [at, first] = changes_.try_emplace({request.oid, request.version});
   Change& change = at->second;
@@ -317,8 +321,10 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
     const cluster::Vdi* parent = state.find(state.find(seal->snapshot.vid)->parent);
     if (parent && !parent->sealed) fail("SealVdi relies on a parent that is not sealed");
     // Such copies do not change what the snapshot holds, so the cut does not wait for them.
-    const bool may_adopt = parent && (context_.plan.deletions || context_.plan.flattens);
     expect_durable(state, "SealVdi", [&](const Write& write) {
+      // A copy can outlast the parent. Only an object's first entry matters then.
+      const bool may_adopt =
+          (context_.plan.deletions || context_.plan.flattens) && (parent || !write.change->covers.all());
       const bool matters =
           write.of_guest || (!may_adopt && write.change->covers.any() && object_of(write).by_guests.any());
       return !seal->unflushed && write.oid.vid() == seal->snapshot.vid && matters && !write.member_left;

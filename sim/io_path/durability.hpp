@@ -71,6 +71,7 @@ class DurabilityChecker final : public Observer {
     std::optional<Blocks> covered;  // by its index entries
     Pieces missing = ~Pieces{0};    // by the last one
     std::map<Version, Rows> rows;
+    Version newest;
   };
   struct GuestRequest {
     IoRequest::Kind kind{};

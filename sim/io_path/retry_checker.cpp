@@ -15,6 +15,12 @@ void RetryChecker::on_hung_up(const Host& at) {
   for (auto& [origin, is_gone] : forwarded_) is_gone = is_gone || origin.gateway == at.id;
 }
 
+// An object whose index entry is lost is removed with its data, so a retry must apply its change again.
+void RetryChecker::on_stopped(const Host&, bool power) {
+  if (!power) return;
+  for (auto& [oid, object] : objects_) object.changes.clear();
+}
+
 void RetryChecker::on_sent(const Host& from, const Packet& packet) {
   using Asked = peer::GatewayRequest::Op;
   if (const auto* asked = std::get_if<peer::GatewayRequest>(&packet.message);

@@ -30,6 +30,7 @@ class RetryChecker final : public Observer {
 
   void on_sent(const Host& from, const Packet& packet) override;
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
+  void on_stopped(const Host& at, bool power) override;
   void on_hung_up(const Host& at) override;
   void on_change(const cluster::State& state, const peer::ObjectRequest& request);
   void drop_changes_after(Oid oid, Version kept);

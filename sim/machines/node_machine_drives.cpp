@@ -66,6 +66,8 @@ void NodeMachine::attach(const Effects::Attach& drive) {
   SD_ASSERT(drive.number == drives(), "a plugged drive keeps its number at the next start");
   options_.disks.push_back({drive_path(drive.number), {}});
   unconfirmed_plugs_.insert(drive.number);
+  // The drives of a machine share one capacity. A new one must not use up the reserve of the others.
+  if (disk.config.capacity < world_.config.disk.capacity) disk.config.capacity += options_.journal_bytes + (1U << 20);
   open_drive(drive.number);
   report_space(drive.number, false);
   node_->on_attached(local(now()), drive.number, {}, effects_);

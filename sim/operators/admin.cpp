@@ -76,7 +76,9 @@ void Admin::on_checked(const client::SdResponse& response) {
   }
   if (report->misfits > 0 && (world_.config.faults & bit(FaultClass::evil)) == 0)
     world_.fail(Violation::Class::safety, "a check finds copies or strips of " + asked.name + " that do not fit");
-  all_well_ = all_well_ && report->lost == 0 && report->unchecked == 0;
+  // The comparison of copies judges which blocks those are.
+  const bool may_be_lost = world_.circumstances.damage.may_be_lost(0, world_.config.workload.vdi_sectors);
+  all_well_ = all_well_ && (report->lost == 0 || may_be_lost) && report->unchecked == 0;
   asked.first = report->next;
   if (report->next < report->end) return again(1);
   world_.trace("admin", "checked " + asked.name);

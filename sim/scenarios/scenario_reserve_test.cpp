@@ -257,6 +257,25 @@ TEST(Reserve, OverwritesOutlastTheJournalOfAFullDrive) {
   }
 }
 
+// Guests then use more objects than the rest of that journal has room for markers.
+std::string uses_many_objects_beside_a_full_journal() {
+  constexpr std::uint32_t count = 64;
+  Scenario s({.objects = count});
+  fill(s, count, 8);
+  EXPECT_EQ(s.write(0, 0, 512), Answer::ok);
+  EXPECT_EQ(s.write(0, 2048, 128), Answer::ok);
+  s.fill_disk(2);
+  for (std::uint64_t bytes = 0; bytes < 2 * s.machine(2).options().journal_bytes; bytes += 256U << 10)
+    EXPECT_EQ(s.write(0, 0, 512), Answer::ok);
+  if (!use_all(s, 0, count)) return "a request fails";
+  s.empty_disk(2);
+  return s.settle();
+}
+
+TEST(Reserve, ANodeWithoutRoomForMarkersIsSidelined) {
+  expect_only_with_bug(SimBug::full_journal_stays_in, uses_many_objects_beside_a_full_journal);
+}
+
 // A node of an earlier release may become the owner, and would trust an excluded replica.
 TEST(Reserve, NoReplicaIsExcludedBelowItsLevel) {
   Scenario s({.nodes = 3, .copies = 2, .data_strips = 2, .old_level = true});
