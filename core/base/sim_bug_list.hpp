@@ -424,6 +424,8 @@
   X(span_over_known_damage, "each new snapshot reads a lost block again that it has overwritten")                     \
   X(restart_keeps_error, "a mirror that was restarted still shows the error that advised the restart")                \
   X(full_journal_stays_in, "a node that cannot even record its exclusion stays in the write path")                    \
+  X(move_forgets_own_writes, "a write that this owner has interrupted is applied again after its object has moved")   \
+  X(late_replica_has_failed, "a read fails at one replica, and another that was only late is not asked again")        \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

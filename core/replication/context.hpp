@@ -89,6 +89,7 @@ struct Op {
     // of a write too: damage stood in its way once, and everybody was asked for good blocks
     bool repaired = false;
     bool not_damage = false;  // some replica has failed for another reason
+    std::uint8_t late = 0;    // so many at the end of `tried` have only timed out
   };
   // What a verification has found, in places of a block: where the strips did not fit each other, though all checksums
   // are right; and at how many of these it is known which strip was wrong.

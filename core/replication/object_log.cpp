@@ -518,6 +518,7 @@ void ObjectLog::on_generation(std::uint64_t unchanged_since) {
   std::vector<std::uint64_t> reads;
   context_.ops.each([&](std::uint64_t id, Op& op) {
     op.failures.tried.clear();
+    op.failures.late = 0;
     if (op.kind == Op::Kind::read && !op.waiting_for.empty()) reads.push_back(id);
   });
   for (const std::uint64_t id : reads) reads_.put_back(id, *context_.ops.find(id));

@@ -129,6 +129,26 @@ TEST_F(ObjectLogTest, AReadThatMayShowAWriteUnderWayWaitsForIt) {
 #endif
 }
 
+TEST_F(ObjectLogTest, AReadThatFailsAtOneReplicaReturnsToOneThatWasLate) {
+  std::uint32_t index = 0;
+  expect_only_bug_breaks(SimBug::late_replica_has_failed, [&] {
+    Object& object = ready_object(index++);
+    object.acting = {1, 2};
+    object.version = {Version::generation_of(context.generation, 0), 1};
+    Op op;
+    op.kind = Op::Kind::read;
+    op.length = limits::block_size;
+    log.enqueue(object, context.ops.insert(std::move(op)));
+    const NodeId late = requests.back().first;
+    log.reads().retry(requests.back().second.id);
+    const auto [failing, request] = requests.back();
+    peer::ObjectReply reply;
+    reply.status = Status::io_error;
+    log.on_reply(request.id, *context.ops.find(request.id), failing, std::move(reply));
+    return failing != late && requests.back().first == late;
+  });
+}
+
 // Each replica would reply that it has no strip, and that would start the next peering and the same read.
 TEST_F(ObjectLogTest, TheStripsOfARemovedObjectAreNotCompared) {
   context.code.emplace(ec::EcPolicy{2, 1});

@@ -22,6 +22,23 @@ NodeId Reads::reader_for(const Object& object, const Op& op) const {
   return at == members.end() ? 0 : *at;
 }
 
+static void note_timeout(Op::Failures& failures, NodeId member) {
+  failures.tried.push_back(member);
+  ++failures.late;
+}
+
+// Those that were only late are asked again, or the read could fail although they have its data.
+static void note_error(Op::Failures& failures, NodeId member) {
+  for (; failures.late > 0 && !SD_BUG(late_replica_has_failed); --failures.late) failures.tried.pop_back();
+  failures.late = 0;
+  failures.tried.push_back(member);
+}
+
+static void forget_tried(Op::Failures& failures) {
+  failures.tried.clear();
+  failures.late = 0;
+}
+
 std::unique_ptr<CodedIo> Reads::plan(const Object& object, Op& op, bool empty) const {
   if (const std::vector<NodeId>& slow = context_.placement.slow(); op.kind == Op::Kind::read && !slow.empty()) {
     ActingSet& left_out = op.failures.tried;
@@ -124,8 +141,8 @@ void Reads::retry(std::uint64_t id) {
     return;
   }
   // After all were tried, begin again with the first.
-  op.failures.tried.push_back(op.waiting_for.front());
-  if (op.failures.tried.size() >= op.object->readers().size()) op.failures.tried.clear();
+  note_timeout(op.failures, op.waiting_for.front());
+  if (op.failures.tried.size() >= op.object->readers().size()) forget_tried(op.failures);
   requeue_read(id, op);
 }
 
@@ -161,7 +178,7 @@ void Reads::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
     case Status::damaged: op.failures.bad_copy = true; [[fallthrough]];
     case Status::io_error:
       if (reply.status == Status::io_error) op.failures.not_damage = true;
-      op.failures.tried.push_back(from);
+      note_error(op.failures, from);
       requeue_read(id, op);
       return;
     case Status::not_found:
@@ -261,7 +278,7 @@ void Reads::on_part(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
     case Status::damaged: op.failures.bad_copy = true; [[fallthrough]];
     case Status::io_error:
       if (reply.status == Status::io_error) op.failures.not_damage = true;
-      op.failures.tried.push_back(from);
+      note_error(op.failures, from);
       requeue_part(id, op);
       return;
     case Status::not_found:
@@ -324,8 +341,8 @@ void Reads::retry_parts(std::uint64_t id, Op& op) {
     return;
   }
   for (const CodedIo::Part& part : op.coded->parts)
-    if (!part.here && !contains(op.failures.tried, part.member)) op.failures.tried.push_back(part.member);
-  if (op.object->readers().size() < op.failures.tried.size() + op.object->redundancy.data) op.failures.tried.clear();
+    if (!part.here && !contains(op.failures.tried, part.member)) note_timeout(op.failures, part.member);
+  if (op.object->readers().size() < op.failures.tried.size() + op.object->redundancy.data) forget_tried(op.failures);
   requeue_part(id, op);
 }
 

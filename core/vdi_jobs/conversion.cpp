@@ -85,6 +85,11 @@ const cluster::Vdi* Conversion::entry() const {
 
 // --- Requests of clients
 
+bool may_be_applied(const IoRequest& request, std::uint64_t generation) {
+  const bool was_interrupted = request.attempt == replication::Attempt::any && !SD_BUG(move_forgets_own_writes);
+  return request.first_index < generation || was_interrupted;
+}
+
 void Conversion::submit(Time now, std::uint64_t ticket, IoRequest&& request, bool repeated, ConversionEffects& out) {
   throttle_.on_foreground(now);
   Request made;

@@ -50,12 +50,15 @@ struct ConversionEffects {
   std::vector<std::string> notices;
 };
 
+// Whether an earlier owner, or this one in `generation`, may have applied the request.
+bool may_be_applied(const IoRequest& request, std::uint64_t generation);
+
 class Conversion {
  public:
   // `disk`: its entry, which has a successor.
   Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, const cluster::State& state);
 
-  // A client's request, which lies inside the disk; `repeated`: an earlier owner may have carried it out.
+  // A client's request, which lies inside the disk; `repeated`: see may_be_applied().
   void submit(Time now, std::uint64_t ticket, IoRequest&& request, bool repeated, ConversionEffects& out);
   void on_done(Time now, std::uint64_t part, IoDone&& done, ConversionEffects& out);
   // The log moved on.

@@ -512,6 +512,17 @@ TEST(Conversion, KeepsWhatTheClientWasToldWhenItIsCancelled) {
   for (std::uint64_t seed = 1; seed <= runs; ++seed) ASSERT_EQ(ConversionRun(seed, true).run(), "") << "seed " << seed;
 }
 
+// A write can be interrupted after it was applied, if its flush waits for an absent node.
+TEST(Conversion, LooksUpAWriteThatThisOwnerHasInterrupted) {
+  IoRequest write;
+  write.kind = IoRequest::Kind::write;
+  write.first_index = 20;
+  write.attempt = replication::Attempt::first;
+  EXPECT_FALSE(may_be_applied(write, 18));
+  write.attempt = replication::Attempt::any;
+  expect_only_bug_breaks(SimBug::move_forgets_own_writes, [&] { return may_be_applied(write, 18); });
+}
+
 // Whether a bug is found does not depend on sanitizers, and looking for it takes them minutes.
 #if defined(SD_SIM_BUGS) && defined(NDEBUG)
 TEST(Conversion, PlantedBugsAreFound) {

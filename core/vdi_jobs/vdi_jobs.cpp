@@ -26,7 +26,7 @@ Conversion& VdiJobs::conversion(Time now, const cluster::Vdi& disk) {
 
 void VdiJobs::submit_to_conversion(Time now, const cluster::Vdi& vdi, std::uint64_t ticket, IoRequest&& request,
                                    GatewayEffects& out) {
-  const bool repeated = request.first_index < state_.generation(vdi.vid);
+  const bool repeated = may_be_applied(request, state_.generation(vdi.vid));
   Conversion& through = conversion(now, vdi);
   through.submit(now, ticket, std::move(request), repeated, conversion_fx_);
   carry(now, through, out);

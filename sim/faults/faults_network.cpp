@@ -1,5 +1,6 @@
 // Faults of the links between nodes, between shards, and to guests.
 #include "sim/faults/families.hpp"
+#include "sim/faults/faults.hpp"
 #include "sim/guests/guest.hpp"
 
 namespace sd::sim::faults {
@@ -77,10 +78,11 @@ bool stall_shards(Injector& in, FaultClass kind) {
   const Time length = first_hangs ? in.past_lease() : any_delay(in);
   if (first_hangs) in.separate(FaultClass::partition, 1u << machine.id(), in.all_but(1u << machine.id()), length);
   in.trace("messages between shards of " + machine.name() + " are late");
+  // Healing cannot bring these messages forward.
+  const Time until = std::min(in.world.now + length, std::max(in.world.now, in.world.faults->end()) + seconds(5));
   for (ShardIndex from = 0; from < count; ++from)
     for (ShardIndex to = 0; to < count; ++to)
-      if (from != to && (first_hangs ? from == 0 : in.choose(2) == 0))
-        machine.hold_messages(from, to, in.world.now + length);
+      if (from != to && (first_hangs ? from == 0 : in.choose(2) == 0)) machine.hold_messages(from, to, until);
   in.keep(kind, 0, length);
   return true;
 }

@@ -206,6 +206,7 @@ Status SimDisk::write_elsewhere(DiskOp& op) {
   ++stats_.injected_errors;
   note_damage(op.file);
   if (op.file.kind == FileKind::extents) return misdirect(op);
+  file_for_write(op.file);  // the file system creates it, whatever the drive does with the data
   std::vector<FileId> others;
   for (const auto& [id, file] : files_)
     if (id.kind == op.file.kind && id != op.file) others.push_back(id);
