@@ -301,7 +301,7 @@ foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
     endif()
     add_dependencies(programs ${app})
     if(app STREQUAL "sheepsim")
-      target_link_libraries(${app} PRIVATE sim_disasters sim_io_path sim_protection sim_runs runtime_backup)
+      target_link_libraries(${app} PRIVATE sim_disasters sim_io_path sim_protection sim_runs runtime_backup runtime_os)
       if(SD_COVERAGE)  # it visits all counters after each run
         target_compile_options(${app} PRIVATE -O1)
       endif()

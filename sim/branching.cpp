@@ -3,13 +3,12 @@
 #include <charconv>
 #include <ranges>
 
-#include "sim/step_watchdog.hpp"
-
 namespace sd::sim {
 
 namespace {
 Branching* current_branching = nullptr;
-}
+volatile std::uint64_t steps_of_process = 0;
+}  // namespace
 
 std::string to_text(const Branches& branches) {
   std::string text;
@@ -38,8 +37,10 @@ Branching::Branching(Branches planned, Trigger trigger) : planned_(std::move(pla
 
 Branching::~Branching() { current_branching = nullptr; }
 
+const volatile std::uint64_t& Branching::steps() { return steps_of_process; }
+
 std::optional<std::uint64_t> Branching::on_step() {
-  StepWatchdog::on_step();
+  steps_of_process = steps_of_process + 1;
   if (!current_branching) return std::nullopt;
   Branching& run = *current_branching;
   ++run.step_;

@@ -34,6 +34,8 @@ class Branching {
 
   // Simulators call it before each step. Returns the new seed if the run branches here.
   static std::optional<std::uint64_t> on_step();
+  // Of all runs of this process. A signal handler may read it.
+  static const volatile std::uint64_t& steps();
 
  private:
   Branches planned_;

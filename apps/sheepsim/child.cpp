@@ -18,7 +18,7 @@
 #include <cstring>
 #include <ctime>
 
-#include "sim/step_watchdog.hpp"
+#include "runtime/os/stall_watchdog.hpp"
 
 namespace sd::sim {
 
@@ -88,7 +88,8 @@ Branching::Trigger trigger_of(const Job& job, Shared& shared) {
 
 // Slow builds get a longer limit for the run, and so for a step.
 Report run_watched(const Job& job, Shared& shared) {
-  const StepWatchdog watchdog(std::chrono::seconds(std::max(5U, job.options.seconds_per_seed / 24)));
+  const std::chrono::seconds limit(std::max(5U, job.options.seconds_per_seed / 24));
+  const runtime::StallWatchdog watchdog(Branching::steps(), limit);
   return run_here(job.seed, job.options, nullptr, false, trigger_of(job, shared));
 }
 

@@ -1,4 +1,4 @@
-#include "sim/step_watchdog.hpp"
+#include "runtime/os/stall_watchdog.hpp"
 
 #include <sys/time.h>
 #include <unistd.h>
@@ -7,19 +7,20 @@
 #include <cstdlib>
 #include <string_view>
 
-namespace sd::sim {
+namespace sd::runtime {
 
 namespace watchdog {
 
-volatile std::sig_atomic_t has_stepped = 0;
+const volatile std::uint64_t* steps = nullptr;
+volatile std::uint64_t seen = 0;
 
 void on_timer(int /*signal*/) {
-  if (has_stepped == 0) {
+  if (*steps == seen) {
     constexpr std::string_view text = "a step does not end\n";
     [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, text.data(), text.size());
     std::abort();
   }
-  has_stepped = 0;
+  seen = *steps;
 }
 
 void set_timer(std::chrono::microseconds period) {
@@ -30,14 +31,13 @@ void set_timer(std::chrono::microseconds period) {
 
 }  // namespace watchdog
 
-StepWatchdog::StepWatchdog(std::chrono::milliseconds limit) {
-  watchdog::has_stepped = 0;
+StallWatchdog::StallWatchdog(const volatile std::uint64_t& steps, std::chrono::milliseconds limit) {
+  watchdog::steps = &steps;
+  watchdog::seen = steps;
   static_cast<void>(std::signal(SIGVTALRM, watchdog::on_timer));
   watchdog::set_timer(limit);
 }
 
-StepWatchdog::~StepWatchdog() { watchdog::set_timer({}); }
+StallWatchdog::~StallWatchdog() { watchdog::set_timer({}); }
 
-void StepWatchdog::on_step() { watchdog::has_stepped = 1; }
-
-}  // namespace sd::sim
+}  // namespace sd::runtime
