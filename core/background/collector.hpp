@@ -72,9 +72,9 @@ class Collector {
     Why why{};
     Oid oid;
     ObjectInfo info;
-    std::uint64_t generation = 0;  // orphan: see Page
+    std::uint64_t generation = 0;    // orphan: see Page
     std::uint8_t current_strip = 0;  // replaced_strip: the one that stays
-    ActingSet left;                // to be asked yet; the last one is being asked
+    ActingSet left;                  // to be asked yet; the last one is being asked
     Time asked_at = 0;
   };
   struct Page {
