@@ -7,6 +7,7 @@
 
 #include "apps/sim_runs/commands.hpp"
 #include "cluster_simulator.hpp"
+#include "core/peer/message_log.hpp"
 #include "stopwatch.hpp"
 #include "trace_page.hpp"
 
@@ -19,6 +20,13 @@ class TextLog final : public TraceSink {
   void line(Time at, std::string_view lane, std::string_view text) override {
     fmt::print("{:>14.6f} ms {:<8} {}\n", static_cast<double>(at) / 1e6, lane, text);
     std::fflush(stdout);
+  }
+  static void include_messages() {
+#ifdef SD_SIM_BUGS
+    peer::message_log = [](NodeId from, NodeId to, const std::string& text) {
+      fmt::print("{:>17} {:<8} {}->{} {}\n", "", "message", from, to, text);
+    };
+#endif
   }
 };
 
@@ -59,6 +67,7 @@ int one_seed(std::uint64_t seed, const BatchOptions& options, bool log, const st
   if (options.bug != SimBug::count) plant(options.bug);
   print_configuration(seed, options);
   TextLog text;
+  if (log) TextLog::include_messages();
   TracePage page;
   Both sink(log ? &text : nullptr, page_file.empty() ? nullptr : &page);
   const auto start = RealClock::now();

@@ -426,6 +426,8 @@
   X(full_journal_stays_in, "a node that cannot even record its exclusion stays in the write path")                    \
   X(move_forgets_own_writes, "a write that this owner has interrupted is applied again after its object has moved")   \
   X(late_replica_has_failed, "a read fails at one replica, and another that was only late is not asked again")        \
+  X(delta_needs_bad_drive, "a small erasure-coded write fails if one parity strip cannot be read twice")              \
+  X(salvage_trusts_stuck_log, "a salvage succeeds although the log has yet to record the loss of its drive")          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

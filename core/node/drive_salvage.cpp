@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/loss_note.hpp"
+#include "core/base/sim_bug.hpp"
 #include "core/cluster/degradation.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/min_copies.hpp"
@@ -71,7 +72,7 @@ DriveSalvage::Effects DriveSalvage::advance(Time now, StoreEffects& out) {
   if (store->failed() && step_ != Step::announcing) {
     if (step_ != Step::walking) return refuse("its store cannot be opened; see the node's log"), Effects{};
     ++failed_;
-    step_ = Step::announcing;
+    begin_announcing();
   }
   if (step_ == Step::opening && store->stats().halted) store->accept_loss(now, out);
   if (step_ == Step::opening && store->ready()) step_ = Step::reading;
@@ -103,7 +104,7 @@ bool DriveSalvage::is_unknown(Oid oid) const {
 std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
   constexpr std::size_t looks_at_once = 4096;
   const std::vector<Oid> objects = drives_.visitor()->objects_from(next_, looks_at_once);
-  if (objects.empty()) step_ = Step::announcing;
+  if (objects.empty()) begin_announcing();
   const cluster::Member* self = state_.member(self_);
   for (const Oid oid : objects) {
     next_ = {oid.value + 1};
@@ -144,6 +145,14 @@ void DriveSalvage::on_reply(const peer::ObjectReply& reply) {
   next_ = {next_.value + 1};
 }
 
+// At least one note is committed, because a log that cannot be written may not show yet that this very drive is missing.
+void DriveSalvage::begin_announcing() {
+  step_ = Step::announcing;
+  for (const auto& [vid, record] : state_.losses)
+    if (to_announce_.empty() && cluster::loss_of(state_, vid) && !SD_BUG(salvage_trusts_stuck_log))
+      to_announce_[vid] = state_.applied;
+}
+
 // A new note in the log makes the owner audit the entry again.
 std::vector<cluster::CommandBody> DriveSalvage::announce() {
   constexpr std::size_t most = 64;
@@ -167,6 +176,10 @@ std::vector<cluster::CommandBody> DriveSalvage::announce() {
                            (waits_for_nodes_ ? ", which happens once enough nodes are up for writes" : "");
   status_.state = DiskStatus::State::gone;
   status_.why = kept;
+  if (state_.declared_at != declared_at_ || awaits_declaration(state_))
+    refuse(kept +
+           "; nodes or drives went missing meanwhile: bring them back or declare them lost, and salvage the "
+           "drive again");
   if (unknown_ > 0)
     refuse(kept + "; " + std::to_string(unknown_) +
            " more cannot be used, because only the lost cluster log knew them: keep the drive, and rebuild a separate "

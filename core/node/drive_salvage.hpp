@@ -38,6 +38,7 @@ class DriveSalvage {
       : self_(self),
         state_(state),
         drives_(drives),
+        declared_at_(state.declared_at),
         status_{number, std::move(path), DiskStatus::State::starting, {}} {}
 
   // `trouble`: why the driver could not open it.
@@ -61,11 +62,13 @@ class DriveSalvage {
   [[nodiscard]] bool may_fill(Oid oid) const;
   [[nodiscard]] bool is_unknown(Oid oid) const;
   std::optional<peer::ObjectRequest> next_request();
+  void begin_announcing();
   std::vector<cluster::CommandBody> announce();
 
   NodeId self_;
   const cluster::State& state_;
   Disks& drives_;
+  std::uint64_t declared_at_;  // State::declared_at when it began
   DiskStatus status_;
   Step step_ = Step::attaching;
   ExtentDrive extents_;

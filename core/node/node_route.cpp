@@ -3,6 +3,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/node/node_impl.hpp"
+#include "core/peer/message_log.hpp"
 
 namespace sd {
 
@@ -130,6 +131,7 @@ void Node::Impl::send_to_own_replica(peer::ObjectRequest&& request) {
 }
 
 void Node::Impl::on_replica_request(NodeId from, peer::ObjectRequest&& request) {
+  SD_LOG_MESSAGE(from, identity.id(), request);
   if (phase >= Phase::running) replica->on_request(now_, from, std::move(request), serves_owners(), replica_fx);
 }
 
@@ -252,6 +254,7 @@ void Node::Impl::deliver(NodeId from, peer::Message&& message) {
 
 void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
   using peer::Asker;
+  if (reply.asker != Asker::owner) SD_LOG_MESSAGE(from, identity.id(), reply);
   switch (reply.asker) {
     case Asker::owner: return vdis.on_reply(from, std::move(reply));
     case Asker::member: return replica->on_reply(now, from, std::move(reply), replica_fx);

@@ -331,6 +331,10 @@ std::unique_ptr<CodedIo> plan(const Object& object, const Op& op, bool empty) {
     io->row_begin = down(op.offset, stripe) / stripe * geometry.unit();
     io->row_end = up(end_of(op), stripe) / stripe * geometry.unit();
   }
+  if (op.failures.replaces_parity && !io->new_parity) {
+    io->new_parity = io->whole_rows = true;
+    return empty || take_rows(object, op, *io) ? std::move(io) : nullptr;
+  }
   if (empty) return io;
   std::vector<ec::StripRange> old;
   if (io->new_parity) {

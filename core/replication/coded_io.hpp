@@ -4,7 +4,7 @@
 // - A small write sends its bytes to the strip that holds them, and to each parity strip what is to be added (XOR) to
 //   it: for that the old bytes are read first. Parities of several writes to different strips add up in any order.
 // - A write that covers a whole stripe makes the parity of all that it touches anew, and reads only what is left of the
-//   stripes at its two ends.
+//   stripes at its two ends. So does the retry of a small write for which a strip could not read its old blocks.
 // - A range whose strip is missing, late or damaged is made from as many other strips as the object has data strips.
 //   All of these must be of one version there.
 // - Every write goes to every strip, if only as a version.
@@ -47,7 +47,7 @@ struct CodedIo {
   std::vector<Fragment> fragments;  // of a write, by strip - 1
   bool decodes = false;             // all parts are of the same rows, and what is wanted is made from them
   bool whole_rows = false;
-  bool new_parity = false;                   // a write that covers a stripe
+  bool new_parity = false;                   // a write that replaces the parity
   std::uint32_t row_begin = 0, row_end = 0;  // in bytes of a strip, whole blocks
 
   bool complete() const {

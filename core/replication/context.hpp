@@ -90,6 +90,8 @@ struct Op {
     bool repaired = false;
     bool not_damage = false;  // some replica has failed for another reason
     std::uint8_t late = 0;    // so many at the end of `tried` have only timed out
+    // A strip could not read the blocks that this write changes. The retry sends whole blocks, which need no read.
+    bool replaces_parity = false;
   };
   // What a verification has found, in places of a block: where the strips did not fit each other, though all checksums
   // are right; and at how many of these it is known which strip was wrong.

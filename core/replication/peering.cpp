@@ -204,9 +204,11 @@ Next Peering::decide() {
   source_ = verdict.source;
   const auto source = std::ranges::find(answers_, source_, &Answer::from);  // strips have none
   blank_ = winner_ == Version{} || (source != answers_.end() && source->reply.digest == Reply::digest_of_zeros);
+  // A strip that moves is rebuilt, perhaps without the blocks of zeros that its former holder has.
   const auto holds_data = [&](const Answer& answer) {
-    return contains(verdict.holders, answer.from) && answer.reply.strip <= object_.redundancy.data &&
-           answer.reply.pending.empty() && answer.reply.digest != Reply::digest_of_zeros;
+    return contains(verdict.holders, answer.from) && contains(object_.acting, answer.from) &&
+           answer.reply.strip <= object_.redundancy.data && answer.reply.pending.empty() &&
+           answer.reply.digest != Reply::digest_of_zeros;
   };
   may_be_empty_ = blank_ || (object_.redundancy.coded() && std::ranges::none_of(answers_, holds_data));
   laggards_ = verdict.laggards;

@@ -180,6 +180,7 @@ void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, const Re
   }
   if (status == Status::damaged && !op.failures.repaired) {
     op.failures.repaired = true;
+    op.failures.replaces_parity = !SD_BUG(delta_needs_bad_drive);
     // Peering repairs and resends only once, and the write's other end may be damaged on another replica.
     object.damaged = object.acting;
     queues_.demote(object);

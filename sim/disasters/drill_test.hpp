@@ -208,6 +208,13 @@ class Drill {
       return drive.state == DiskStatus::State::gone ? "" : "the salvage does not end: " + drive.why;
     });
   }
+  void begin_salvage(MachineId machine, std::uint8_t number) {
+    const client::NodeDiskChange change{
+        NodeMachine::drive_path(machine, number), client::DiskChange::plug, {.salvage = true}};
+    expect_done(stage_.call(stage_.main(), node(machine), change));
+    stage_.pass(seconds(10));
+  }
+  DiskStatus last_drive(MachineId machine) { return status_of(node(machine)).disks.back(); }
   std::string refusal_of_salvage(MachineId dead, MachineId host) {
     const client::NodeDiskChange change{NodeMachine::drive_path(dead, 0), client::DiskChange::plug, {.salvage = true}};
     if (std::string error = error_of(stage_.call(stage_.main(), node(host), change)); !error.empty()) return error;

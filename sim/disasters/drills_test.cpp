@@ -105,6 +105,28 @@ TEST(TwoLosses, ASalvageIsRefusedWhileTheSecondIsNotDeclared) {
   EXPECT_EQ(drill.result(), "");
 }
 
+TEST(TwoLosses, ASalvageDoesNotSucceedBeforeTheLogHasTheSecond) {
+  expect_only_with_bug(SimBug::salvage_trusts_stuck_log, []() -> std::string {
+    Drill drill({.nodes = 2, .copies = 1, .drives = 2});
+    drill.write({0});
+    drill.disconnect(0, 1);
+    drill.declare_drives();
+    drill.rest();
+    drill.leave_no_space(0);
+    drill.disconnect(1, 1);
+    drill.begin_salvage(1, 1);
+    drill.free_drive(0);
+    drill.start({});
+    if (!drill.last_drive(1).why.contains("salvage the drive again")) return drill.last_drive(1).why + drill.result();
+    drill.declare_drives();
+    drill.rest();
+    for (const MachineId each : {0U, 1U}) drill.begin_salvage(each, 1);
+    drill.rest();
+    drill.expect_right({0});
+    return drill.result();
+  });
+}
+
 // The index is rebuilt while a node is still awaited, which alone could have written some objects. Returns that node.
 MachineId doubt_the_index(Drill& drill) {
   drill.write({0}, 1);

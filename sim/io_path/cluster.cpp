@@ -226,7 +226,7 @@ ActingSet Cluster::acting(Oid oid) const {
 }
 
 bool Cluster::is_idle() const {
-  return network.empty() && proposals_.empty() &&
+  return network.is_idle() && proposals_.empty() &&
          std::ranges::all_of(hosts, [](const Host& at) { return !at.alive() || at.gateway->under_way() == 0; });
 }
 

@@ -4,14 +4,6 @@
 
 namespace sd::sim::io_path {
 
-static std::string name_of(peer::ObjectRequest::Op op) {
-  constexpr const char* names[] = {"write",         "zero",    "read",     "query",  "flush",     "pull",
-                                   "fetch_info",    "fetch",   "remove",   "repair", "collect",   "lost",
-                                   "settle",        "list",    "exclude",  "space",  "in_flight", "show_receipts",
-                                   "keep_receipts", "unnamed", "set_aside"};
-  return names[static_cast<std::size_t>(op)];
-}
-
 std::string kind_of(const cluster::State& state, const peer::ObjectRequest& request) {
   std::string kind = name_of(request.op);
   if (request.op != peer::ObjectRequest::Op::flush)
@@ -32,38 +24,8 @@ std::string kind_of(const cluster::State& state, const peer::Message& message) {
   return "message " + std::to_string(message.index());
 }
 
-std::string describe(const Version& version) {
-  return std::to_string(version.log_index()) + "." + std::to_string(version.round()) + "/" +
-         std::to_string(version.sequence);
-}
-
-std::string describe(Origin origin) {
-  return "origin " + std::to_string(origin.number) + " of node" + std::to_string(origin.gateway);
-}
-
 std::string describe(const Packet& packet) {
-  std::string text = std::to_string(packet.from) + "->" + std::to_string(packet.to) + " ";
-  if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
-    return text + name_of(request->op) + " " + std::to_string(request->id) + " " + to_string(request->oid) +
-           (request->strip != 0 ? "_" + std::to_string(request->strip) : "") + " " + std::to_string(request->offset) +
-           "+" + std::to_string(request->length) + " " + describe(request->version) + " after " +
-           describe(request->previous) + " in " + std::to_string(request->generation) +
-           (request->origin != Origin{} ? " for " + describe(request->origin) : "");
-  if (const auto* reply = std::get_if<peer::ObjectReply>(&packet.message))
-    return text + "reply " + std::to_string(reply->id) + " " + std::string(to_string(reply->status)) + " " +
-           describe(reply->version) + (reply->pending.empty() ? "" : " .. " + describe(reply->pending.back())) +
-           (reply->incomplete ? " incomplete" : "") + " in " + std::to_string(reply->generation);
-  if (const auto* asked = std::get_if<peer::GatewayRequest>(&packet.message))
-    return text + "forwarded " + std::to_string(asked->id) + " op " + std::to_string(static_cast<int>(asked->op)) +
-           " origin " + std::to_string(asked->origin);
-  if (const auto* answered = std::get_if<peer::GatewayReply>(&packet.message))
-    return text + "answer " + std::to_string(answered->id) + " " + std::string(to_string(answered->status));
-  if (const auto* scan = std::get_if<peer::ScanRequest>(&packet.message))
-    return text + "scan " + std::to_string(scan->id) + " of VDI " + std::to_string(vid_at(scan->range.begin));
-  if (const auto* scanned = std::get_if<peer::ScanReply>(&packet.message))
-    return text + "scanned " + std::to_string(scanned->id) + (scanned->ended ? "" : " in part") +
-           (scanned->left.empty() ? "" : ", objects are left");
-  return text + "message " + std::to_string(packet.message.index());
+  return std::to_string(packet.from) + "->" + std::to_string(packet.to) + " " + describe(packet.message);
 }
 
 void Network::begin_episode() {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "core/cluster/state.hpp"
-#include "core/peer/message.hpp"
+#include "core/peer/message_log.hpp"
 #include "sim/io_path/context.hpp"
 
 namespace sd::sim::io_path {
@@ -24,8 +24,7 @@ struct Packet {
 // Such as "write index of successor". `state`: the sender's.
 std::string kind_of(const cluster::State& state, const peer::ObjectRequest& request);
 std::string kind_of(const cluster::State& state, const peer::Message& message);
-std::string describe(const Version& version);
-std::string describe(Origin origin);
+using peer::describe;
 std::string describe(const Packet& packet);
 
 class Network {
@@ -37,7 +36,7 @@ class Network {
   // The number of packets that can arrive now. `take` removes one of them, and must follow directly.
   std::size_t count_ready();
   Packet take(std::size_t number);
-  bool empty() const { return packets_.empty(); }
+  bool is_idle() const { return packets_.empty() && context_.now >= jam_.until; }
 
   void drop(const std::function<bool(const Packet&)>& lost) { std::erase_if(packets_, lost); }
   void hold(NodeId node, Time until, bool outgoing_too);

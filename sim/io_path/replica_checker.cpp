@@ -51,12 +51,17 @@ void ReplicaChecker::check_fences(const Host& at, const Arrival& arrival, const 
   const peer::ObjectRequest& request = arrival.request;
   if (arrival.superseded) fail(at, arrival, "serves a superseded generation");
   Fence& fence = fences_[at.id][request.oid];
-  if (request.op == ObjectOp::query && request.version.generation > fence.generation && !reply.incomplete)
-    fence = {request.version.generation, reply.newest()};
+  if (request.op == ObjectOp::query && request.version.generation > fence.generation && !reply.incomplete) {
+    fence = {request.version.generation, reply.newest(), 0, std::move(fence.earlier)};
+    fence.earlier[arrival.number] = reply.newest();
+  }
   if (request.op == ObjectOp::collect && request.previous.generation > fence.generation)
     fence = {request.previous.generation, {}, arrival.number};
+  const auto reported_it = [&](const auto& query) {
+    return query.first > arrival.number && query.second >= request.version;
+  };
   if (is_change(request) && request.version.generation < fence.generation && request.version > fence.reported &&
-      arrival.number > fence.since)
+      arrival.number > fence.since && std::ranges::none_of(fence.earlier, reported_it))
     fail(at, arrival, "takes a write that a later round has fenced");
 }
 

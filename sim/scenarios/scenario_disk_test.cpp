@@ -4,6 +4,7 @@
 
 #include "core/admin/service.hpp"
 #include "sim/scenarios/scenario.hpp"
+#include "sim/with_bug_test.hpp"
 
 namespace sd::sim {
 namespace scenario_disk_test {
@@ -395,6 +396,20 @@ TEST(DamagedDisk, ThatCannotBeReadIsReadFromAnother) {
     EXPECT_TRUE(s.read_all((who + 2) % 3)) << s.trouble();
     EXPECT_EQ(s.settle_without({}), "");
   }
+}
+
+TEST(DamagedDisk, ThatCannotReadItsParityFailsNoSmallWrite) {
+  expect_only_with_bug(SimBug::delta_needs_bad_drive, []() -> std::string {
+    Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});
+    EXPECT_EQ(s.write(0, 0, 64), Answer::ok);
+    s.run(seconds(12));
+    std::uint32_t parity = 0;
+    while (parity < 2 && s.strip_on(parity, 0) != 3) ++parity;
+    s.disk(parity).config.read_error_per_million = 1'000'000;
+    if (s.write(0, 3, 7) != Answer::ok) return "the write fails";
+    s.disk(parity).config.read_error_per_million = 0;
+    return s.settle();
+  });
 }
 
 // A bit of one node's journal rots while the power is off, of one node or of all: whatever the bit belongs to, what was

@@ -1,6 +1,7 @@
 #include "core/node/shards/vdi_shard.hpp"
 
 #include "core/base/sim_bug.hpp"
+#include "core/peer/message_log.hpp"
 
 namespace sd {
 
@@ -136,11 +137,13 @@ void VdiShard::work_in_background() {
 // --- Messages
 
 void VdiShard::on_reply(NodeId from, peer::ObjectReply&& reply) {
+  SD_LOG_MESSAGE(from, router_.self, reply);
   latency.on_reply(now_, from, reply);
   gateway_->on_object_reply(now_, from, std::move(reply), gateway_fx_);
 }
 
 bool VdiShard::on_message(NodeId from, peer::Message& message) {
+  SD_LOG_MESSAGE(from, router_.self, message);
   if (auto* forwarded = std::get_if<peer::GatewayRequest>(&message)) {
     if (!stopping_ || from == router_.self) gateway_->on_request(now_, from, std::move(*forwarded), gateway_fx_);
   } else if (auto* answered = std::get_if<peer::GatewayReply>(&message)) {

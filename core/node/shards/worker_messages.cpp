@@ -3,6 +3,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/node/shards/worker.hpp"
+#include "core/peer/message_log.hpp"
 
 namespace sd {
 
@@ -165,6 +166,7 @@ void Worker::on(shard_message::Request& message) {
 }
 
 void Worker::serve(NodeId from, peer::ObjectRequest&& request) {
+  SD_LOG_MESSAGE(from, router_.self, request);
   if (!replica_->serve(now_, from, request, store_fx_))
     tell_node(shard_message::Request{from, std::move(request), true});
 }
