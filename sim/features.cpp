@@ -122,7 +122,7 @@ std::vector<Feature> make_rows() { return {
   {.name = "late_writes", .odds = aimed(2), .suits = has_three_nodes_and_copies, .setup = setup::aimed_plan},
   {.name = "lone_rot", .odds = aimed(3),
    .suits = [](const Config& c) { return has_three_nodes_and_copies(c) && storing(c) == c.strips(); },
-   .setup = setup::lone_rot},
+   .replaces = "rot", .setup = setup::lone_rot},
   {.name = "relay", .odds = aimed(4), .suits = [](const Config& c) { return has_copies(c) && storing(c) >= 4; },
    .setup = setup::relay},
 

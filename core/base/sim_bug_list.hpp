@@ -428,6 +428,8 @@
   X(late_replica_has_failed, "a read fails at one replica, and another that was only late is not asked again")        \
   X(delta_needs_bad_drive, "a small erasure-coded write fails if one parity strip cannot be read twice")              \
   X(salvage_trusts_stuck_log, "a salvage succeeds although the log has yet to record the loss of its drive")          \
+  X(read_outlasts_entry, "a slow read ends in an entry that has become a snapshot and been deleted")                  \
+  X(seed_must_vote, "voters at new addresses find each other only through a seed that votes")                         \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

@@ -306,7 +306,8 @@ void ControlPlane::on_join_request(Time now, peer::JoinRequest request) {
   if (request.id == 0 || context_.stage != Stage::running) return;
   const raft::Raft& raft = *context_.raft;
   if (raft.is_leader()) return leader_.on_join_request(now, request);
-  if (request.relayed || raft.leader() == 0 || raft.leader() == request.id) return;
+  if (raft.leader() == 0) return joining_.connect_voters(std::move(request));
+  if (request.relayed || raft.leader() == request.id) return;
   request.relayed = true;
   context_.send(raft.leader(), std::move(request));
 }

@@ -1,6 +1,7 @@
 #include "core/control/joining.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/base/sim_bug.hpp"
 
@@ -92,6 +93,21 @@ void Joining::ask_around(const peer::JoinRequest& request) {
     if ((config.contains(node) || context_.awaits_write_off()) && !context_.state.member(node)) add(node);
   for (std::size_t i = 0; i < std::min(others.size(), at_once); ++i)
     context_.outbox.by_address.emplace_back(others[next_++ % others.size()], request);
+}
+
+// Voters at new addresses may know only a seed that does not vote. It passes their requests on to the other voters, which
+// call the sender. Only the handshake of that call changes an address.
+void Joining::connect_voters(peer::JoinRequest request) {
+  const raft::Config& config = context_.raft->config();
+  if (!config.is_voter(request.id) || request.id == context_.self() || SD_BUG(seed_must_vote)) return;
+  if (std::exchange(request.relayed, true)) {
+    const Endpoint there{request.address.address, static_cast<std::uint16_t>(request.address.port + 1)};
+    if (context_.book.address_of(context_.state, request.id) != there)
+      context_.outbox.by_address.emplace_back(there, peer::LeaseGrant{});
+  } else if (!config.is_voter(context_.self())) {
+    for (const NodeId voter : config.voters)
+      if (voter != request.id) context_.send(voter, request);
+  }
 }
 
 // A member needs no seeds. But they may be of another cluster, if this node once began one of its own by mistake: then

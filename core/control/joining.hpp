@@ -12,6 +12,8 @@ class Joining {
   std::optional<peer::JoinRequest> ask(Time now);
   // A member that stops asks to be taken out.
   void ask_to_leave(Time now);
+  // Another node's request, while this one knows no leader.
+  void connect_voters(peer::JoinRequest request);
   void hurry() { asked_ = 0; }
 
  private:

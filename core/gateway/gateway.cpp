@@ -566,6 +566,7 @@ void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
   if ((done.ticket & VdiJobs::errand_bit) != 0) return jobs_.on_done(now, std::move(done), out);
   Pending* p = pending_.find(done.ticket);
   if (p) on_left_volume(*p);
+  if (p && has_outlasted_entry(state_, p->request)) done.status = Status::stale;
   if (done.status != Status::stale) {
     SD_ASSERT(p, "a volume answers each request once");
     const bool fails = done.status == Status::damaged || done.status == Status::io_error;

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/cluster/some_members.hpp"
 #include "core/gateway/gateway.hpp"
 
@@ -70,6 +71,28 @@ TEST_F(ReleasedParent, IsNotMistakenForTheCloneWithItsIdentity) {
   apply(cluster::ReleaseVdi{parent});
   gateway.on_state(now, effects);
   expect_read_served_here();
+}
+
+// Its children may have overwritten the range, and the parent freed it.
+TEST(ReadOfAVdi, IsRepeatedIfItsEntryIsDeletedAsASnapshotMeanwhile) {
+  expect_only_bug_breaks(SimBug::read_outlasts_entry, [] {
+    struct Fixture : ReleasedParent {
+      void TestBody() override {}
+      bool repeats() {
+        SetUp();
+        const cluster::DiskId entry = state.find("a")->disk();
+        apply(cluster::SnapshotVdi{entry, "t"});
+        const cluster::DiskId snapshot = state.find(entry.vid)->disk();
+        apply(cluster::SealVdi{snapshot});
+        apply(cluster::DeleteVdi{snapshot});
+        gateway.on_state(now, effects);
+        const std::string owners = ObjectMap::encode_answer({ObjectMap::Object{}});
+        gateway.on_reply(now, 2, peer::GatewayReply{question, Status::ok, {pool.copy_of(owners)}}, effects);
+        return effects.done.empty();
+      }
+    };
+    return Fixture().repeats();
+  });
 }
 
 // The failure is an endless loop.

@@ -14,6 +14,13 @@ bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& reques
          state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
 }
 
+bool has_outlasted_entry(const cluster::State& state, const IoRequest& request) {
+  using Kind = IoRequest::Kind;
+  const bool reads = request.kind == Kind::read || request.kind == Kind::blocks || request.kind == Kind::map;
+  return reads && !request.of_heir && state.hidden().contains(request.vid) &&
+         state.find(request.vid)->known_as != request.created_index && !SD_BUG(read_outlasts_entry);
+}
+
 bool is_mistaken_for_child(const cluster::State& state, const IoRequest& request, Status reply) {
   return reply == Status::not_found && request.kind == IoRequest::Kind::read && state.hidden().contains(request.vid) &&
          !is_of_deleted_snapshot(state, request);

@@ -70,13 +70,13 @@ bool Index::on_page(std::uint32_t page, Status status, const Payload& block) {
   return true;
 }
 
-void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& owners) {
+bool Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& owners) {
   auto own = half_loaded_.extract(page);
-  if (own.empty()) return;
+  if (own.empty()) return true;
   const bool parent_released = status == Status::not_found;  // while it was being asked
   if (status != Status::ok && !parent_released) {
     page_failed(page, status);
-    return;
+    return false;
   }
   std::vector<ObjectMap::Object>& entries = own.mapped();
   std::vector<ObjectMap::Object> theirs = ObjectMap::decode_answer(owners, entries.size());
@@ -85,7 +85,7 @@ void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& 
       half_loaded_.insert(std::move(own));
     else
       page_loaded(page, std::move(entries));
-    return;
+    return true;
   }
   for (std::size_t i = 0; i < entries.size(); ++i) {
     // A tombstone keeps its entry from being released, which is needed only if there is something behind it to hide.
@@ -99,6 +99,7 @@ void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& 
     }
   }
   page_loaded(page, std::move(entries));
+  return true;
 }
 
 void Index::page_failed(std::uint32_t page, Status status) {

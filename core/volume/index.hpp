@@ -117,7 +117,7 @@ class Index final : private CopyUps::Host {
   void amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker);
   // Operations of the index have ended.
   bool on_page(std::uint32_t page, Status status, const Payload& block);  // false: the page is unusable
-  void on_ancestors_page(std::uint32_t page, Status status, const Payload& owners);
+  bool on_ancestors_page(std::uint32_t page, Status status, const Payload& owners);
   void on_entry_written(std::uint32_t index, Status status);
   void on_entry_dropped(std::uint32_t index, Status status);
   void on_clear_reply(std::uint64_t id, replication::Op& op, NodeId from, const peer::ObjectReply& reply);

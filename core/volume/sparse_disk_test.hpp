@@ -101,7 +101,8 @@ class SparseDisk {
 
   // May change a reply; a request takes effect only with Status::ok. False: the request is lost.
   std::function<bool(const peer::ObjectRequest&, peer::ObjectReply&)> before_reply;
-  std::set<Oid> queried;  // data objects whose members were asked
+  std::function<Status()> parents_reply = [] { return Status::ok; };  // about a page of its index
+  std::set<Oid> queried;                                              // data objects whose members were asked
   std::size_t round_trips = 0;
 
  private:
@@ -121,7 +122,7 @@ class SparseDisk {
   void answer_as_parent(const AncestorRequest& asked) {
     if (asked.request.kind != IoRequest::Kind::owners) return;
     const std::vector objects(asked.request.length, ObjectMap::Object{asked.request.vid});
-    volume_->on_ancestor(now_, asked.id, Status::ok, {pool_.copy_of(ObjectMap::encode_answer(objects))}, out_);
+    volume_->on_ancestor(now_, asked.id, parents_reply(), {pool_.copy_of(ObjectMap::encode_answer(objects))}, out_);
   }
   void answer(NodeId member, const peer::ObjectRequest& asked) {
     peer::ObjectReply reply;

@@ -379,7 +379,7 @@ void Volume::on_ancestor(Time now, std::uint64_t id, Status status, Payload&& pa
         return;
       case Why::layer: shared_reads_.on_layer(index, status, payload); return;
       case Why::page:
-        index_.on_ancestors_page(index, status, payload);
+        if (!index_.on_ancestors_page(index, status, payload) && !SD_BUG(scan_retries_at_once)) recovery_.pause();
         recovery_.on_reply();  // it may be walking the index
         return;
       case Why::copy: index_.copies().on_read(index, question->offset, status, payload); return;

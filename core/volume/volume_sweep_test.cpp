@@ -42,5 +42,18 @@ TEST(VolumeSweep, DoesNotRetryAnUnusableIndexPageAtOnce) {
   });
 }
 
+TEST(VolumeSweep, DoesNotRetryAnUnusablePageOfItsParentAtOnce) {
+  expect_only_bug_breaks(SimBug::scan_retries_at_once, [] {
+    SparseDisk disk;
+    disk.snapshot("s");
+    disk.follow_snapshot();
+    disk.set_entry(0, {disk.vid()});
+    int questions = 0;
+    disk.parents_reply = [&] { return ++questions < 100 ? Status::damaged : Status::ok; };
+    disk.recovers_within(seconds(1));
+    return questions > 0 && questions <= 20;
+  });
+}
+
 }  // namespace volume_sweep_test
 }  // namespace sd

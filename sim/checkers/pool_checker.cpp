@@ -108,11 +108,11 @@ bool PoolChecker::awaits_labels(const NodeMachine& machine) const {
   return member->labels != wanted;
 }
 
-// Votes move for the sake of their spread only while all members are up and none is drained.
+// Votes move for the sake of their spread only while all members are up and none is drained or about to stop.
 std::string PoolChecker::crowded_rack() const {
   if (std::ranges::none_of(model_.pools, [](const auto& each) { return each.second.domain == "rack"; })) return {};
   for (const auto& [id, member] : state().members)
-    if (!member.up || member.draining) return {};
+    if (!member.up || member.draining || is_reserved(state(), id, cluster::Reservation::Kind::stop)) return {};
   std::map<std::string, std::size_t> voters;
   std::set<std::string> with_learner;
   std::set<std::pair<std::string, std::uint32_t>> racks_in_zones;

@@ -59,6 +59,8 @@ void Operator::clone(Image& image) {
 void Operator::delete_some(Image& image) {
   const Image* doomed = guests_.some_image([&](const Image& each) { return &each != &guests_.images.front(); });
   if (!doomed) return take_snapshot(image);
+  // Below retries_level, a write whose snapshot was reclaimed can be applied twice.
+  if (context_.plan.level < retries_level && guests_.waiting() > 0) return;
   order("deletes", *doomed->vdi(), cluster::DeleteVdi{doomed->vdi()->disk()});
 }
 

@@ -99,7 +99,7 @@ void ReplicaChecker::on_sent(const Host& from, const Packet& packet) {
 void ReplicaChecker::on_stopped(const Host& at, bool power) {
   fences_.erase(at.id);
   // At the next start, damage to an unflushed direct write cannot be told from a torn write.
-  const bool may_look_torn = context_.plan.damage && context_.plan.extents && at.id == damaged_node;
+  const bool may_look_torn = context_.plan.damage && at.id == damaged_node;
   for (auto& [oid, copy] : copies_[at.id]) {
     copy.replacing = 0;
     if (power || may_look_torn) copy.acknowledged.clear();

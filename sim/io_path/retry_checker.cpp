@@ -15,10 +15,12 @@ void RetryChecker::on_hung_up(const Host& at) {
   for (auto& [origin, is_gone] : forwarded_) is_gone = is_gone || origin.gateway == at.id;
 }
 
-// An object whose index entry is lost is removed with its data, so a retry must apply its change again.
+// An object whose index entry is lost is removed with its data, so a retry must apply its change again. Until the
+// next generation, the owner does not know.
 void RetryChecker::on_stopped(const Host&, bool power) {
   if (!power) return;
   for (auto& [oid, object] : objects_) object.changes.clear();
+  power_lost_at_ = cluster_.state().applied;
 }
 
 void RetryChecker::on_sent(const Host& from, const Packet& packet) {
@@ -38,7 +40,7 @@ void RetryChecker::on_sent(const Host& from, const Packet& packet) {
   }
   if (!is_change(*request) || request->version <= objects_[request->oid].newest) return;
   drop_changes_after(request->oid, request->previous);
-  if (request->origin != Origin{}) on_change(from.state, *request);
+  if (request->origin != Origin{} && request->generation > power_lost_at_) on_change(from.state, *request);
 }
 
 // Peering has chosen a version without them, so a retry must apply them.

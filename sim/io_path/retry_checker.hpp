@@ -41,6 +41,7 @@ class RetryChecker final : public Observer {
   Cluster& cluster_;
   std::map<Oid, Object> objects_;
   std::map<Origin, bool> forwarded_;  // true: its client is gone
+  std::uint64_t power_lost_at_ = 0;   // log index
 };
 
 }  // namespace sd::sim::io_path

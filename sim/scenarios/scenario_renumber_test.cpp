@@ -3,6 +3,7 @@
 
 #include "core/base/sim_bug_list.hpp"
 #include "sim/scenarios/scenario.hpp"
+#include "sim/with_bug_test.hpp"
 
 namespace sd::sim {
 namespace scenario_renumber_test {
@@ -12,13 +13,17 @@ struct Move {
   std::uint32_t nodes = 3;
   Scenario::Nodes moved = {0, 1, 2};
   End end = End::stop;
-  bool swap = false;      // each takes the next one's address
-  bool one_seed = false;  // only the first node's new address is known
+  bool swap = false;       // each takes the next one's address
+  bool one_seed = false;   // only the first node's new address is known
+  bool seed_votes = true;  // false: that of a node without a vote instead
 };
 
 std::string renumber(const Move& move, std::uint64_t seed) {
   Scenario s({.nodes = move.nodes, .copies = 3, .seed = seed});
   if (!s.write_all(0, 4) || s.flush(0) != Scenario::Answer::ok) return "not written";
+  std::uint32_t known = 0;
+  if (!move.seed_votes) s.run(seconds(5));
+  while (!move.seed_votes && known + 1 < move.nodes && s.status(known).voter) ++known;
   if (move.end == End::stop) s.stop(move.moved);
   if (move.end == End::power) s.cut_power(move.moved);
   if (move.end == End::shutdown) {
@@ -32,8 +37,8 @@ std::string renumber(const Move& move, std::uint64_t seed) {
   };
   for (const std::uint32_t node : move.moved) {
     std::vector<Endpoint> seeds;
-    for (std::uint32_t other = 0; other < (move.one_seed ? 1 : move.nodes); ++other)
-      if (other != node) seeds.push_back(address(other));
+    for (std::uint32_t other = 0; other < move.nodes; ++other)
+      if (other != node && (other == known || !move.one_seed)) seeds.push_back(address(other));
     s.machine(node).renumber(address(node), seeds);
   }
   s.start(move.moved);
@@ -56,6 +61,13 @@ TEST(Renumbered, WithOneSeed) {
     EXPECT_EQ(renumber({.end = End::power, .one_seed = true}, seed), "");
     EXPECT_EQ(renumber({.nodes = 5, .moved = {0, 1, 2, 3, 4}, .end = End::power, .one_seed = true}, seed), "");
   }
+}
+
+TEST(Renumbered, WithOneSeedThatDoesNotVote) {
+  expect_only_with_bug(SimBug::seed_must_vote, [] {
+    return renumber({.nodes = 6, .moved = {0, 1, 2, 3, 4, 5}, .end = End::power, .one_seed = true, .seed_votes = false},
+                    1);
+  });
 }
 
 TEST(Renumbered, ToEachOthersAddresses) {
