@@ -95,7 +95,7 @@ void Joining::ask_around(const peer::JoinRequest& request) {
     context_.outbox.by_address.emplace_back(others[next_++ % others.size()], request);
 }
 
-// Voters at new addresses may know only a seed that does not vote. It passes their requests on to the other voters, which
+// Voters at new addresses may know only a seed that cannot be elected. It passes their requests on to the other voters, which
 // call the sender. Only the handshake of that call changes an address.
 void Joining::connect_voters(peer::JoinRequest request) {
   const raft::Config& config = context_.raft->config();
@@ -104,9 +104,9 @@ void Joining::connect_voters(peer::JoinRequest request) {
     const Endpoint there{request.address.address, static_cast<std::uint16_t>(request.address.port + 1)};
     if (context_.book.address_of(context_.state, request.id) != there)
       context_.outbox.by_address.emplace_back(there, peer::LeaseGrant{});
-  } else if (!config.is_voter(context_.self())) {
+  } else {
     for (const NodeId voter : config.voters)
-      if (voter != request.id) context_.send(voter, request);
+      if (voter != request.id && voter != context_.self()) context_.send(voter, request);
   }
 }
 

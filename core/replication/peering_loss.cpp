@@ -24,6 +24,7 @@ void Peering::adopt_note(const Verdict& verdict) {
     if (!std::exchange(found, true) || note.since > note_.since) note_ = note;
   }
   is_note_new_ = note_.fillable.any() && note_.since > winner_.log_index();
+  if (winner_ == Version{} && !is_note_new_) note_ = {};  // that of a pending first write, which is dropped
 }
 
 Blocks Peering::own_blocks() const {

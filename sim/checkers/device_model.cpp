@@ -89,7 +89,7 @@ OpId DeviceModel::begin(Kind kind, std::uint64_t first, std::uint32_t count, boo
   if (kind == Kind::write || kind == Kind::zeros) {
     auto hint = sectors_.lower_bound(first);
     for (std::uint32_t i = 0; i < count; ++i)
-      history(first + i, hint).begin_write(id, ops_.back().zeroes(first + i), tick_, client);
+      history(first + i, hint).begin_write(id, ops_.back().zeroes(first + i), tick_, client, writes_may_repeat_);
   }
   return id;
 }

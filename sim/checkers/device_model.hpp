@@ -53,6 +53,9 @@ class DeviceModel {
   // The VDI is deleted and no guest uses it. Frees the histories; the verdict and the counts stay.
   void retire();
 
+  // A write that waits for space is submitted again, so it may take effect several times before it is answered.
+  void let_writes_repeat() { writes_may_repeat_ = true; }
+
   ClientId open_client() { return clients_.emplace_back(++last_client_); }
   void close_client(ClientId client) { std::erase(clients_, client); }
 
@@ -145,6 +148,7 @@ class DeviceModel {
   std::vector<ClientId> clients_;
   std::vector<ClientId> exposed_;  // those that have not flushed since their last loss of power
   ClientId last_client_ = 0;
+  bool writes_may_repeat_ = false;
   Tick tick_ = 0;
   Tick power_tick_ = 0;
   std::uint32_t losses_ = 0;  // of power

@@ -46,6 +46,20 @@ TEST(DeviceModel, AcceptsAPlainHistory) {
   EXPECT_TRUE(d.ok());
 }
 
+TEST(DeviceModel, AWriteThatWaitsForSpaceMayRepeatOnlyUntilItsReply) {
+  for (const bool waits : {false, true})
+    for (const bool answered : {false, true}) {
+      Disk d;
+      if (waits) d.model.let_writes_repeat();
+      const OpId a = d.write();
+      d.reads(a);
+      if (answered) d.done(a);
+      d.reads(d.written());
+      d.reads(a);
+      EXPECT_EQ(d.ok(), waits && !answered);
+    }
+}
+
 // A client has overwritten a flushed value, and the replicas lose power.
 struct Overwritten : Disk {
   Overwritten() {

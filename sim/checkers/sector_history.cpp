@@ -45,16 +45,17 @@ SectorHistory::Cluster* SectorHistory::find(OpId write) {
   return nullptr;
 }
 
-// A contradiction may come from a wrong guess about zeros: then the search decides, from now on.
+// A contradiction may come from a wrong guess about zeros, or from a write that was repeated: then the search decides, from now on.
 SectorHistory::Verdict SectorHistory::judge(Verdict verdict) {
   if (searching_) return search() ? Verdict::ok : Verdict::stale;
-  if (verdict != Verdict::stale || !guessed_) return verdict;
+  if (verdict != Verdict::stale || (!guessed_ && std::ranges::none_of(clusters_, &Cluster::may_repeat))) return verdict;
   searching_ = true;
   return search() ? Verdict::ok : verdict;
 }
 
-void SectorHistory::begin_write(OpId op, bool zeros, Tick invoked, ClientId client) {
+void SectorHistory::begin_write(OpId op, bool zeros, Tick invoked, ClientId client, bool may_repeat) {
   Cluster cluster;
+  cluster.may_repeat = may_repeat;
   cluster.client = client;
   cluster.write = op;
   cluster.value = zeros ? 0 : op;
@@ -165,8 +166,9 @@ SectorHistory::Verdict SectorHistory::read_zeros(Tick invoked, Tick returned) {
 // The values that are not certainly older than a durable one, or than an acknowledged one of `client`.
 SectorHistory::Values SectorHistory::survivors(Tick flushed_before, ClientId client, const Values& base) const {
   // Zeros may have been given to the wrong writer, so for them only the write itself counts as evidence.
-  const auto finish = [this](const Cluster& c) { return c.value == 0 && guessed_ ? c.returned : c.finish; };
-  const auto start = [this](const Cluster& c) { return c.value == 0 && guessed_ ? c.invoked : c.start; };
+  const auto is_vague = [this](const Cluster& c) { return c.may_repeat || (c.value == 0 && guessed_); };
+  const auto finish = [&](const Cluster& c) { return is_vague(c) ? c.returned : c.finish; };
+  const auto start = [&](const Cluster& c) { return is_vague(c) ? c.invoked : c.start; };
   const auto durable = [&](const Cluster& c) {
     const bool kept = c.durable || (client != 0 && c.client == client);
     return !c.base && ((kept && c.returned != no_tick) || finish(c) < flushed_before);
@@ -309,6 +311,7 @@ struct Search {
 }  // namespace
 
 bool SectorHistory::search() {
+  constexpr std::size_t most_attempts = 4;  // that reads can tell apart
   Search search;
   for (const Cluster& cluster : clusters_) {
     if (cluster.base) continue;
@@ -316,7 +319,8 @@ bool SectorHistory::search() {
     if (!answered && cluster.value != 0 && cluster.reads == 0 &&
         std::none_of(reads_.begin(), reads_.end(), [&](const Read& r) { return r.value == cluster.value; }))
       continue;
-    search.ops.push_back({false, cluster.value, cluster.invoked, std::min(cluster.returned, cluster.limit), !answered});
+    const Search::Op write{false, cluster.value, cluster.invoked, std::min(cluster.returned, cluster.limit), !answered};
+    search.ops.insert(search.ops.end(), cluster.may_repeat ? most_attempts : 1, write);
   }
   for (const Read& read : reads_) search.ops.push_back({true, read.value, read.invoked, read.returned, false});
   search.prepare();

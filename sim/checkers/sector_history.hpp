@@ -40,7 +40,8 @@ class SectorHistory {
     lost_unseen,    // an acknowledged write is gone, and its client has seen no error
   };
 
-  void begin_write(OpId op, bool zeros, Tick invoked, ClientId client = 0);
+  // `may_repeat`: it may take effect several times before it is answered.
+  void begin_write(OpId op, bool zeros, Tick invoked, ClientId client = 0, bool may_repeat = false);
   // `durable`: the write was acknowledged with FUA.
   Verdict end_write(OpId op, Tick returned, bool durable);
   // The write may have happened until now or never; from now on it cannot happen, though it may yet be acknowledged.
@@ -62,6 +63,7 @@ class SectorHistory {
     OpId value = 0;  // 0: zeros
     bool base = false;
     bool durable = false;
+    bool may_repeat = false;
     bool newest = false;  // at the last loss of power, all other writes had ended before it began or were in flight
     ClientId client = 0;
     Tick invoked = 0;  // of the write

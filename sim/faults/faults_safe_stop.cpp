@@ -33,10 +33,12 @@ std::string what_would_wait(const StopRequests& requests, const std::set<NodeId>
   if (left_of(requests.voters) <= requests.voters.size() / 2) return "the cluster log";
   const cluster::Placement placement(requests.state);
   for (const auto& [vid, vdi] : requests.state.vdis)
-    for (std::uint32_t index = 0; vdi.is_disk() && index < std::min<std::uint64_t>(vdi.objects(), 16); ++index)
-      if (const ActingSet acting = placement.acting(vdi, Oid::data(vid, index));
-          left_of(acting) < std::min<std::size_t>(acting.size(), cluster::min_replicas(requests.state, vdi)))
+    for (std::uint32_t index = 0; vdi.is_disk() && index < std::min<std::uint64_t>(vdi.objects(), 16); ++index) {
+      const cluster::Vdi& entry = vdi.successor != 0 && index < vdi.moved ? *requests.state.find(vdi.successor) : vdi;
+      if (const ActingSet acting = placement.acting(entry, Oid::data(entry.vid, index));
+          left_of(acting) < std::min<std::size_t>(acting.size(), cluster::min_replicas(requests.state, entry)))
         return "writes to " + vdi.name;
+    }
   return "";
 }
 

@@ -339,6 +339,9 @@ void Guest::issue(Task task, bool scripted) {
   const bool has_zeros = world_.config.zeros && model_kind(task.kind) == DeviceModel::Kind::write && choose(4) == 0;
   const auto zero_blocks = static_cast<std::uint8_t>(!has_zeros ? 0 : choose(2) == 0 ? UINT8_MAX : choose(UINT8_MAX));
   if (changes_data(task.kind)) world_.faults->on_moment(Moment::request, gateway_);
+  if (world_.config.guests_wait_for_space &&
+      (world_.config.faults & (bit(FaultClass::full) | bit(FaultClass::tight))) != 0)
+    model_->let_writes_repeat();
   Op op{
       0,
       model_->begin(model_kind(task.kind), task.first, task.count, is_durable(task.kind), session_.client, zero_blocks),

@@ -53,8 +53,9 @@ void Operator::order(const client::SdRequest& request) { admin_->order(request, 
 
 // The guest waits for the disk that is to be, whose model is a new one.
 void Operator::create() {
-  // An order that was repeated may be carried out once more, and late. The next disk has another name then.
-  if (doubtful_) name_ = "scratch" + std::to_string(++names_);
+  // An order that was repeated may be carried out once more, and late. The next disk has another name then. A
+  // lying node may also have confirmed a deletion that never happened.
+  if (doubtful_ || world_.evil) name_ = "scratch" + std::to_string(++names_);
   doubtful_ = false;
   size_ = object * (1 + choose(4)) - 8 * choose(3);
   written_.clear();

@@ -69,7 +69,8 @@ bool DamageOperator::is_beyond_repair(std::size_t side, const cluster::Vdi& vdi,
   const cluster::Vdi* base = snapshot_in_cut(site.state(), vdi.name, site.mirror()->current);
   const cluster::Vdi* ancestor = &vdi;
   while (ancestor && ancestor != base) ancestor = site.state().find(ancestor->parent);
-  return !ancestor || !sites_[1 - side]->state().find(vdi.name) || site.losses.is_newer_than(vdi.vid, base->vid, block) || has_lost(1 - side, vdi.name, block);
+  return !ancestor || !sites_[1 - side]->state().find(vdi.name) ||
+         site.losses.is_newer_than(vdi.vid, base->vid, block) || has_lost(1 - side, vdi.name, block);
 }
 
 // An erasure code takes no change beside a lost block, so the second attempt covers the whole piece.
@@ -100,10 +101,11 @@ void DamageOperator::restart_transfer(std::size_t side) {
   const bool is_primary = mirror.role == cluster::MirrorRole::primary;
   const bool advised = mirror.error.contains(is_primary ? "sync --restart" : "promote --force");
   if (!cut || !advised || context_.now < next_restart_) return;
-  const bool is_stuck = std::ranges::any_of(mirror.vdis.members, [&](const cluster::VdiName& member) {
-    const cluster::Vdi* snapshot = snapshot_in_cut(site.state(), member.text, cut->serial);
+  // The cut may still have a VDI that has left the mirror.
+  const bool is_stuck = std::ranges::any_of(site.state().live_disks(), [&](const auto& each) {
+    const cluster::Vdi* snapshot = snapshot_in_cut(site.state(), each.first, cut->serial);
     return snapshot && std::ranges::any_of(site.losses.blocks_of(snapshot->vid), [&](std::uint32_t block) {
-             return is_beyond_repair(side, *snapshot, block);
+             return !has_member(mirror, each.first) || is_beyond_repair(side, *snapshot, block);
            });
   });
   if (!is_stuck) return;
