@@ -430,6 +430,7 @@
   X(salvage_trusts_stuck_log, "a salvage succeeds although the log has yet to record the loss of its drive")          \
   X(read_outlasts_entry, "a slow read ends in an entry that has become a snapshot and been deleted")                  \
   X(seed_must_vote, "voters at new addresses find each other only through a seed that votes")                         \
+  X(source_not_durable, "a current copy is overwritten from one that a power loss can make incomplete again")         \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

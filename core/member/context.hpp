@@ -70,6 +70,7 @@ struct Served {
     then_flush,         // a write that must be durable
     look_before_write,  // a first write: is what is there void?
     look,               // query: is what is there a leftover?
+    flush_for_puller,   // fetch_info with `fua`
     look_for_puller,    // fetch_info
     look_at_strips,     // query of an erasure-coded object: at each strip that is here
     each_strip,         // remove, collect: likewise

@@ -118,7 +118,8 @@ Next Pull::on_ended(const StoreDone& done) {
 
 Next Pull::on_look(const Look& look, StoreDone&& done) {
   if (look.why == Look::Why::search) return search_->on_look(std::move(done)) ? advance_search() : Next{};
-  if (!fetches()) return {};
+  // A faulty source may have replied before it was asked.
+  if (!fetches() || std::ranges::count(asked_, look.chunk + std::uint64_t{1}) == 0) return {};
   held_.add(look.chunk, done);
   last_asked_ = context_.now;
   ask_chunk(look.chunk);
@@ -261,7 +262,11 @@ Next Pull::more() {
   return {};
 }
 
-void Pull::ask_differences() { context_.out->requests.emplace_back(request_.source, ask(Request::Op::fetch_info)); }
+void Pull::ask_differences() {
+  Request request = ask(Request::Op::fetch_info);
+  request.fua = stages_ && !SD_BUG(source_not_durable);
+  context_.out->requests.emplace_back(request_.source, std::move(request));
+}
 
 void Pull::ask_chunk(std::uint32_t chunk) {
   Request request = ask(Request::Op::fetch);

@@ -3,7 +3,8 @@
 //   looking -> asking (what differs) -> marking (the object is no copy from now on) -> copying -> ending
 //
 // A copy that may have every acknowledged write must not depend on its source. Its chunks are fetched before the mark
-// (staging), and from the mark on the pull finishes in any generation.
+// (staging), and from the mark on the pull finishes in any generation. The source flushes first: if it has just ended a
+// pull itself, a power loss would otherwise leave both copies marked.
 //
 // Only chunks that changed since the version held here are copied; of those, only the blocks that differ (delta.hpp).
 // Blocks that are damaged at the source are searched for elsewhere; what nobody has is known to be lost.

@@ -163,8 +163,8 @@ void Server::begin(std::uint64_t id, Served& served) {
       return;
     case Op::flush: store.flush(now, id, out); return;
     case Op::fetch_info:
-      served.step = Step::look_for_puller;
-      store.query(now, id, key, out);
+      served.step = r.fua ? Step::flush_for_puller : Step::look_for_puller;
+      r.fua ? store.flush(now, id, out) : store.query(now, id, key, out);
       return;
     case Op::fetch: store.read_chunk(now, id, key, r.offset / limits::chunk_size, out); return;
     case Op::collect:
@@ -286,6 +286,14 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
         served.perhaps_lost = done.info.exists = done.info.incomplete = true;
       answer(served, done.status, done);
       return true;
+    case Step::flush_for_puller:
+      if (done.status != Status::ok) {
+        answer(served, done.status, done);
+        return true;
+      }
+      served.step = Step::look_for_puller;
+      context_.store.query(context_.now, id, {r.oid, r.strip}, context_.out->store);
+      return false;
     case Step::look_for_puller: return on_looked_for_puller(id, served, done);
   }
   return true;

@@ -228,7 +228,7 @@ struct ObjectRequest {
     // is known to have damaged blocks
     pull,
     // from a member that pulls `version` and holds `previous`, which is `incomplete` if a pull of it stopped half-way:
-    // answer: version, base, chunks to copy
+    // answer: version, base, chunks to copy; fua: the copy here is durable by then
     fetch_info,
     // the chunk at `offset`, of nothing else than version `version`, or whatever there is if that is {0, 0}; answer:
     // payload holds its good blocks, `chunks` says which are allocated, `damaged` which of them are not in the payload,

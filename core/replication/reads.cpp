@@ -112,7 +112,9 @@ void Reads::read_failed(Object& object, std::uint64_t id, Op& op) {
   const bool damaged = op.failures.bad_copy && !op.failures.not_damage;
   // An audit follows a report. If it made another, a mirror would repair the object twice.
   const bool is_reported = damaged && op.cause.purpose != Op::Cause::Purpose::audit;
-  if (is_reported) context_.note_unreadable(object.oid);
+  // Each search for changes asks for layers, also of lost blocks that have long been overwritten.
+  const Op* asker = op.cause.purpose == Op::Cause::Purpose::probe ? context_.ops.find(op.cause.io) : nullptr;
+  if (is_reported && !(asker && asker->kind == Op::Kind::layer)) context_.note_unreadable(object.oid);
   const bool is_known = !op.blocks && (notes::of(object).damaged & blocks_touched(op.offset, op.length)).any();
   if (is_reported && object.oid.is_data() && !is_known)
     context_.recorder.suspect(object.oid.index(), object.oid.index());

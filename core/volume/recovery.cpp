@@ -260,6 +260,7 @@ bool DiskRecovery::scanned() const {
 
 void DiskRecovery::close_ended() {
   sweep_.close_if([&](Oid oid) {
+    if (oid.is_data() && index_.drops(oid.index())) return false;  // its entry still names it
     if (is_ready(oid)) return true;
     if (!order_ || !objects_.give_up_on(oid)) return false;
     result_.left.include(ObjectRange::of(oid));

@@ -105,6 +105,7 @@ bool Faults::strike_any() { return strike(*recipes_[injector_->choose(recipes_.s
 bool Faults::strike(const faults::Recipe& recipe) {
   Injector& in = *injector_;
   if (recipe.rule == faults::Recipe::one_at_a_time && in.any_active(bit(recipe.kind))) return false;
+  if ((in.begun & bit(FaultClass::lone_rot)) != 0) return false;  // it leaves some blocks with one good copy
   if (!recipe.strike(in, recipe.kind)) return false;
   ++count_;
   in.active_at = world_.now;

@@ -74,9 +74,9 @@ void rot_before_return(Injector& in, MachineId returning, std::uint64_t left_at)
   in.node(returning).start();
 }
 
-// Once a run: a damaged block that nobody reads stays so, and must not be the last good one the next time.
+// The last fault of its run: a damaged block that nobody reads stays so, and must not be the last good one the next time.
 bool lone_rot(Injector& in, FaultClass kind) {
-  if (!is_undisturbed(in) || (in.begun & bit(kind)) != 0 || !in.world.redundant()) return false;
+  if (!is_undisturbed(in) || !in.world.redundant()) return false;
   const std::uint64_t left_at = in.world.newest_state().applied;
   const auto node = static_cast<MachineId>(in.choose(in.storing()));
   in.node(node).die(false);
