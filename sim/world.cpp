@@ -472,6 +472,8 @@ void World::on_phase() {
       enter(Phase::redundancy, redundancy_limit(config));
       break;
     case Phase::redundancy:
+      // Shards report their work periodically, so a node may not know of the last trim yet.
+      if (config.shards > 1 && now < phase_began_ + milliseconds(500)) break;
       // The share of a wiped node must not begin to move during the final checks.
       if (!has_rested() || (has_absent_share() && (endurance || grace_of(config) <= 60'000)) || !collected()) break;
       if (endurance && endurance->wanted()) {

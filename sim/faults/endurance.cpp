@@ -91,9 +91,17 @@ void Endurance::impair() {
     if (is_needed) kind = Kind::broken_link;
     if (kind == Kind::slow_link || kind == Kind::narrow_link) unpin_from(node);
     impairments_.emplace_back(world_, kind, node, delay_);
-    expects_speed_ = usual_ != 0 && !is_needed && (spare >= 2 || kind <= Kind::full);
+    expects_speed_ = usual_ != 0 && !is_needed && has_one_class() && (spare >= 2 || kind <= Kind::full);
   }
   enter(Stage::detection, endurance::detection_time);
+}
+
+// A slow node is compared only with those of its own class.
+bool Endurance::has_one_class() const {
+  const auto& members = world_.newest_state().members;
+  return std::ranges::all_of(members, [&](const auto& each) {
+    return each.second.labels.node_class == members.begin()->second.labels.node_class;
+  });
 }
 
 // A pin orders that all requests cross that node's link, as if the guests were attached there.

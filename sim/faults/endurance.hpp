@@ -41,6 +41,7 @@ class Endurance {
   void enter(Stage stage, Time length);
   void draw_victims();
   void impair();
+  bool has_one_class() const;
   void unpin_from(MachineId node);
   void note_rejoin();
   bool end(bool measured);

@@ -505,7 +505,8 @@ void NodeMachine::after_step(unsigned kind, ShardIndex index) {
   settle_data_plane();
   if (!node_) return;
   if (!world_.config.measures) {
-    if (++steps_ % world_.config.check_every == 0) invariants_.check(*node_);
+    // After a lie, a node can forget one leader of a term and follow another within a few steps.
+    if (world_.evil || ++steps_ % world_.config.check_every == 0) invariants_.check(*node_);
     check_durability();
     if (steps_ % check_extents_every == 0) check_extents();
     world_.checkers->after_step(*this, steps_);
