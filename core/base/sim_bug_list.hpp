@@ -431,6 +431,7 @@
   X(read_outlasts_entry, "a slow read ends in an entry that has become a snapshot and been deleted")                  \
   X(seed_must_vote, "voters at new addresses find each other only through a seed that votes")                         \
   X(source_not_durable, "a current copy is overwritten from one that a power loss can make incomplete again")         \
+  X(extent_log_before_super, "a store that grows while it is created writes a log before any superblock")             \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

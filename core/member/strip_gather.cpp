@@ -13,7 +13,7 @@ namespace sd::member_detail {
 using limits::block_size;
 
 bool StripGather::add(const Reply& reply) {
-  if (reply.strip == 0 || reply.strip > redundancy_.size() || has(reply.strip)) return false;
+  if (reply.strip == 0 || std::max(reply.strip, wanted_) > redundancy_.size() || has(reply.strip)) return false;
   if (reply.chunks > 0xffff || (reply.damaged & ~reply.chunks) != 0) return false;
   Strip strip;
   strip.number = reply.strip;

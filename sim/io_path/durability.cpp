@@ -64,7 +64,8 @@ void DurabilityChecker::on_answered(const Host& at, const IoDone& done) {
     Change& change = *write.change;
     const std::uint64_t object = std::uint64_t{write.oid.index()} * limits::object_size;
     if (change.promised_at == 0 && write.acknowledged != 0 && change.origin.gateway == at.id &&
-        change.sent_at >= done.ticket && begin < object + limits::object_size && object < end &&
+        change.origin.number > abandoned_up_to_[at.id] && change.sent_at >= done.ticket &&
+        begin < object + limits::object_size && object < end &&
         at.receipt_for(write.oid, change.origin.number).unanswered == 0 && !is_in_flight(change))
       change.promised_at = last_ticket_;
   }
@@ -90,6 +91,8 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
     std::erase_if(volatile_, [&](const Write& write) {
       return !write.member_stopped && write.member == from.id && write.generation < state.epochs.back().log_index;
     });
+  if (const auto* asked = std::get_if<peer::GatewayRequest>(&packet.message))
+    last_origin_[from.id] = std::max(last_origin_[from.id], asked->origin);
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (!request || request->asker != peer::Asker::owner || !is_current(state, request->vid)) return;
   const Oid oid = request->oid;

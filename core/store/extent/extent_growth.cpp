@@ -44,7 +44,11 @@ void ExtentGrowth::use_new_space() {
   if (area_.root.data_blocks > area_.ledger.used().blocks()) area_.ledger.grow(area_.root.data_blocks);
 }
 
-void ExtentGrowth::start() {
+void ExtentGrowth::start(bool is_new) {
+  // Without a superblock, a log on the drive would look like a store that has lost both. So a checkpoint moves it later.
+  done_ = is_new && area_.root.log_blocks != extent_geometry(context_.options.extent_bytes).log_blocks &&
+          !SD_BUG(extent_log_before_super);
+  if (done_) return;
   done_ = !change_root(writes_);
   use_new_space();
   if (done_) return;

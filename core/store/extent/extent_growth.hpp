@@ -13,7 +13,7 @@ class ExtentGrowth {
 
   // Between reading the log and replay. When it is done, the area's root may be written to the superblocks, and both
   // must have it before the data area is written.
-  void start();
+  void start(bool is_new);
   void on_disk(const DiskDone& done);  // with Tag::log
   bool done() const { return done_; }
 

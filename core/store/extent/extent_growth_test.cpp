@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/store/testing/extent_bench.hpp"
 
 namespace sd::extent_growth_test {
@@ -52,6 +52,24 @@ TEST(ExtentGrowth, TheNewSpaceTakesData) {
     }
     EXPECT_FALSE(t.noticed("unused"));
   }
+}
+
+TEST(ExtentGrowth, AStoreThatGrowsWhileItIsCreatedOpensAfterACrash) {
+  expect_only_bug_breaks(SimBug::extent_log_before_super, [] {
+    for (unsigned steps = 0; steps < 16; ++steps) {
+      ExtentBench t;
+      t.crash(false);
+      for (const FileId file : {FileId{FileKind::journal}, t.extents})
+        std::ranges::fill(*t.disk.contents(file), std::byte{});
+      t.start(3);
+      t.disk.enlarge(t.extents, t.options().extent_bytes = 24 * mb);
+      t.store->grow(24 * mb, t.options().may_move_log = true);
+      for (unsigned i = 0; i < steps && t.disk.in_flight() > 0; ++i) t.step();
+      t.restart(false);
+      if (!t.store->ready()) return false;
+    }
+    return true;
+  });
 }
 
 TEST(ExtentGrowth, AMovedLogHoldsAsManyObjectsAsThatOfANewStore) {

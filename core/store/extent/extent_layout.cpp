@@ -95,7 +95,7 @@ void ExtentLayout::go_on_opening(const DiskDone& done) {
     growth_.on_disk(done);
   } else {
     reader_.on_disk(done);
-    if (reader_.done()) growth_.start();
+    if (reader_.done()) growth_.start(reader_.is_new());
   }
   if (opened()) *std::exchange(opening_root_, nullptr) = area_.root;
 }

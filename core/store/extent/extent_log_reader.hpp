@@ -13,6 +13,7 @@ class ExtentLogReader {
 
   void start(bool is_new);
   void on_disk(const DiskDone& done);  // with Tag::log
+  bool is_new() const { return is_new_; }
   bool done() const { return done_; }
   bool found_damage() const { return found_damage_; }
 
