@@ -47,6 +47,16 @@ std::string Image::text_of(const Pending& pending) const {
 
 void Image::submit(Host& at, IoRequest&& request, bool zeros) {
   using Op = DeviceModel::Kind;
+  // Below retries_level, a trim of shared data can be applied twice. Only an overlapping write could show that.
+  const auto races = [&](const auto& each) {
+    const IoRequest& other = each.second.request;
+    return request.is_change() && other.is_change() && request.is_trim() != other.is_trim() &&
+           other.overlaps(request.offset, request.offset + request.length);
+  };
+  const Plan& plan = context_.plan;
+  if (plan.level < retries_level && plan.whole_trims && (plan.snapshots || plan.clones) &&
+      std::ranges::any_of(pending_, races))
+    return;
   const auto sectors = sectors_of(request);
   const Op kind = request.kind == Kind::flush           ? Op::flush
                   : !request.is_change()                ? Op::read

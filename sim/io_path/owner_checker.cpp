@@ -12,6 +12,9 @@ void OwnerChecker::on_sent(const Host& from, const Packet& packet) {
   if (request->asker == peer::Asker::collector && request->op == ObjectOp::collect) check_collection(from, *request);
   if (request->asker != peer::Asker::owner) return;
   if (is_change(*request)) check_write(from, packet.to, *request);
+  // An object whose index entry was lost with the power is collected with its writes.
+  if (request->op == ObjectOp::collect && (context_.plan.power || context_.plan.all_power))
+    std::erase_if(attempts_, [&](const auto& each) { return each.first.second == request->oid.index(); });
   if (request->op == ObjectOp::read) check_read(from, packet.to, *request);
   if (request->op == ObjectOp::query)
     for (auto& [version, write] : writes_[request->oid]) write.peered = true;
