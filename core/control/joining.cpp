@@ -95,8 +95,8 @@ void Joining::ask_around(const peer::JoinRequest& request) {
     context_.outbox.by_address.emplace_back(others[next_++ % others.size()], request);
 }
 
-// Voters at new addresses may know only a seed that cannot be elected. It passes their requests on to the other voters, which
-// call the sender. Only the handshake of that call changes an address.
+// Voters at new addresses may know only a seed that cannot be elected. It passes their requests on to the other voters,
+// which call the sender. Only the handshake of that call changes an address.
 void Joining::connect_voters(peer::JoinRequest request) {
   const raft::Config& config = context_.raft->config();
   if (!config.is_voter(request.id) || request.id == context_.self() || SD_BUG(seed_must_vote)) return;

@@ -11,8 +11,8 @@ bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoReques
 // A deleted snapshot stays for its children, and frees the blocks that they do not share. It can still be checked.
 bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& request);
 
-// The read began in the VDI's entry, which has since become a snapshot and been deleted. The entry and its ancestors may
-// have freed the blocks, so the read must be repeated in the VDI's current entry.
+// The read began in the VDI's entry, which has since become a snapshot and been deleted. The entry and its ancestors
+// may have freed the blocks, so the read must be repeated in the VDI's current entry.
 bool has_outlasted_entry(const cluster::State& state, const IoRequest& request);
 
 // Below heirs_level a request does not say that it is a client's. If the level is raised while it is in flight, the

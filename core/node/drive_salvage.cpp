@@ -145,7 +145,7 @@ void DriveSalvage::on_reply(const peer::ObjectReply& reply) {
   next_ = {next_.value + 1};
 }
 
-// At least one note is committed, because a log that cannot be written may not show yet that this very drive is missing.
+// At least one note is committed, because a log that cannot be written may not show yet that this drive is missing.
 void DriveSalvage::begin_announcing() {
   step_ = Step::announcing;
   for (const auto& [vid, record] : state_.losses)

@@ -45,7 +45,7 @@ SectorHistory::Cluster* SectorHistory::find(OpId write) {
   return nullptr;
 }
 
-// A contradiction may come from a wrong guess about zeros, or from a write that was repeated: then the search decides, from now on.
+// A contradiction may come from a wrong guess about zeros, or a repeated write: then the search decides, from now on.
 SectorHistory::Verdict SectorHistory::judge(Verdict verdict) {
   if (searching_) return search() ? Verdict::ok : Verdict::stale;
   if (verdict != Verdict::stale || (!guessed_ && std::ranges::none_of(clusters_, &Cluster::may_repeat))) return verdict;

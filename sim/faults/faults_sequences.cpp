@@ -74,7 +74,7 @@ void rot_before_return(Injector& in, MachineId returning, std::uint64_t left_at)
   in.node(returning).start();
 }
 
-// The last fault of its run: a damaged block that nobody reads stays so, and must not be the last good one the next time.
+// The last fault of its run: a damaged block that nobody reads stays so, and must not count as a good copy later.
 bool lone_rot(Injector& in, FaultClass kind) {
   if (!is_undisturbed(in) || !in.world.redundant()) return false;
   const std::uint64_t left_at = in.world.newest_state().applied;

@@ -24,7 +24,7 @@ class ReplicaChecker final : public Observer {
     std::uint64_t generation = 0;  // Version::generation
     Version reported;
     std::uint64_t since = 0;  // Arrival::number. An earlier first write may pass a removal, and leaves an orphan
-    // What the queries of earlier rounds reported, by Arrival::number. A round may drop a write before its reply is sent.
+    // What the queries of earlier rounds reported, by Arrival::number. A round may drop a write before it replies.
     std::map<std::uint64_t, Version> earlier{};
   };
 

@@ -45,7 +45,7 @@ void ExtentGrowth::use_new_space() {
 }
 
 void ExtentGrowth::start(bool is_new) {
-  // Without a superblock, a log on the drive would look like a store that has lost both. So a checkpoint moves it later.
+  // Without a superblock, a log on the drive would look like a store that has lost both. A checkpoint moves it later.
   done_ = is_new && area_.root.log_blocks != extent_geometry(context_.options.extent_bytes).log_blocks &&
           !SD_BUG(extent_log_before_super);
   if (done_) return;
