@@ -398,17 +398,21 @@ TEST(DamagedDisk, ThatCannotBeReadIsReadFromAnother) {
   }
 }
 
+// Every other read fails, so that some seeds fail the same write twice.
 TEST(DamagedDisk, ThatCannotReadItsParityFailsNoSmallWrite) {
   expect_only_with_bug(SimBug::delta_needs_bad_drive, []() -> std::string {
-    Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});
-    EXPECT_EQ(s.write(0, 0, 64), Answer::ok);
-    s.run(seconds(12));
-    std::uint32_t parity = 0;
-    while (parity < 2 && s.strip_on(parity, 0) != 3) ++parity;
-    s.disk(parity).config.read_error_per_million = 1'000'000;
-    if (s.write(0, 3, 7) != Answer::ok) return "the write fails";
-    s.disk(parity).config.read_error_per_million = 0;
-    return s.settle();
+    for (std::uint64_t seed = 1; seed <= 32; ++seed) {
+      Scenario s({.nodes = 3, .copies = 2, .data_strips = 2, .seed = seed});
+      EXPECT_EQ(s.write(0, 0, 64), Answer::ok);
+      s.run(seconds(12));
+      std::uint32_t parity = 0;
+      while (parity < 2 && s.strip_on(parity, 0) != 3) ++parity;
+      s.disk(parity).config.read_error_per_million = 500'000;
+      if (s.write((parity + 1) % 3, 0, 8) != Answer::ok) return "the write fails";
+      s.disk(parity).config.read_error_per_million = 0;
+      if (const std::string trouble = s.settle(); !trouble.empty()) return trouble;
+    }
+    return "";
   });
 }
 
