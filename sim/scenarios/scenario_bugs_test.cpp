@@ -525,7 +525,9 @@ TEST(PlantedBugs, AVoteForOneThatHoldsNothingOfTheLog) {
   expect_caught(SimBug::promote_unheard, [] {
     std::string said;
     for (std::uint64_t seed = 1; seed <= 4; ++seed) {  // whose turn it is to get a vote is decided by ids
+      const SimBug bug = std::exchange(planted_bug, SimBug::count);  // it would be caught while the cluster forms
       Scenario s({.nodes = 4, .copies = 2, .zones = 3, .seed = seed});
+      planted_bug = bug;
       EXPECT_TRUE(s.write_all(0, 2));
       const std::uint32_t leader = s.leader();
       std::uint32_t victim = (leader + 1) % 4;
