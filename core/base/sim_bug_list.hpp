@@ -432,6 +432,7 @@
   X(seed_must_vote, "voters at new addresses find each other only through a seed that votes")                         \
   X(source_not_durable, "a current copy is overwritten from one that a power loss can make incomplete again")         \
   X(extent_log_before_super, "a store that grows while it is created writes a log before any superblock")             \
+  X(answer_deleted_heir, "a deleted snapshot serves a deleted child whose owner does not know that yet")              \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

@@ -123,6 +123,7 @@ std::optional<State> State::decode(std::string_view bytes, const Levels& can) {
   auto lookup = DiskLookup::of(s.vdis);
   if (!lookup) return {};
   s.lookup = std::move(*lookup);
+  s.heir_deletions = HeirDeletions(s.applied);
   if (!trash_is_consistent(s) || !mirrors_are_consistent(s) || !pools_are_consistent(s)) return {};
   if (!history_is_consistent(s)) return {};
   for (const auto& [id, reservation] : s.reservations)

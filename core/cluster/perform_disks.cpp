@@ -47,6 +47,8 @@ void begin_deleting(State& state, Vdi& vdi) {
   state.lookup.add(vdi);
   if (const auto successor = state.vdis.find(std::exchange(vdi.successor, 0)); successor != state.vdis.end())
     begin_deleting(state, successor->second);
+  for (const Vdi* each = state.find(vdi.parent); each && each->hidden; each = state.find(each->parent))
+    state.heir_deletions.note(each->vid, state.applied);
   // Hidden ones that were there for this one alone.
   for (Vid parent = vdi.parent; parent != 0;) {
     Vdi& next = state.vdis.at(parent);
@@ -108,6 +110,7 @@ Result perform(State& state, std::uint64_t, const PurgeVdi& purge) {
   if (!vdi->deleting) return {Status::invalid};
   state.lookup.remove(*vdi);
   state.losses.erase(vdi->vid);
+  state.heir_deletions.forget(vdi->vid);
   state.vdis.erase(vdi->vid);
   return {};
 }

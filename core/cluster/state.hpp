@@ -20,6 +20,7 @@
 
 #include "core/cluster/commands.hpp"
 #include "core/cluster/disk_lookup.hpp"
+#include "core/cluster/heir_deletions.hpp"
 #include "core/cluster/loss_record.hpp"
 #include "core/cluster/outcomes.hpp"
 
@@ -102,6 +103,7 @@ class State {
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
+  HeirDeletions heir_deletions;
 
   // Applies the command at log index `index`, which must be above `applied`.
   Result apply(std::uint64_t index, const Command& command);

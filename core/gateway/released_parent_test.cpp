@@ -6,6 +6,7 @@
 #include "core/base/planted_bug_test.hpp"
 #include "core/cluster/some_members.hpp"
 #include "core/gateway/gateway.hpp"
+#include "core/gateway/sharing_rules.hpp"
 
 namespace sd {
 namespace released_parent_test {
@@ -92,6 +93,35 @@ TEST(ReadOfAVdi, IsRepeatedIfItsEntryIsDeletedAsASnapshotMeanwhile) {
       }
     };
     return Fixture().repeats();
+  });
+}
+
+// The parent may have freed what only the deleted clone could read.
+TEST(DeletedSnapshot, DoesNotServeAnOwnerThatHasMissedTheDeletionOfAChild) {
+  expect_only_bug_breaks(SimBug::answer_deleted_heir, [] {
+    struct Fixture : ReleasedParent {
+      void TestBody() override {}
+      Status reply_to(const cluster::State& known, std::uint64_t sent_at) const {
+        IoRequest request;
+        request.kind = IoRequest::Kind::owners;
+        request.vid = parent.vid;
+        request.of_heir = true;
+        return verify_sharing(known, request, false, sent_at);
+      }
+      bool refuses() {
+        SetUp();
+        const std::uint64_t before = state.applied;
+        EXPECT_EQ(reply_to(state, before), Status::ok);
+        apply(cluster::DeleteVdi{state.find("a")->disk()});
+        std::string bytes;
+        state.encode(bytes);
+        const cluster::State loaded = *cluster::State::decode(bytes);
+        EXPECT_EQ(reply_to(state, state.applied), Status::ok);
+        EXPECT_EQ(reply_to(loaded, state.applied), Status::ok);
+        return reply_to(state, before) == Status::not_found && reply_to(loaded, before) == Status::not_found;
+      }
+    };
+    return Fixture().refuses();
   });
 }
 

@@ -34,9 +34,11 @@ Status verify_sharing(const cluster::State& state, const IoRequest& request, boo
     if (!entry || entry->known_as != request.created_index) return Status::busy;
     return state.generation(request.vid) <= sent_at && sent_at <= state.applied ? Status::ok : Status::busy;
   }
-  if (of_client || request.of_heir || state.level < layers_level) return Status::ok;
+  if (of_client || !state.hidden().contains(request.vid)) return Status::ok;
   const bool reads = request.kind == Kind::read || request.kind == Kind::blocks || request.kind == Kind::layers;
-  return reads && state.hidden().contains(request.vid) ? Status::not_found : Status::ok;
+  if (reads && !request.of_heir && state.level >= layers_level) return Status::not_found;
+  const bool sender_may_be_deleted = sent_at < state.heir_deletions.last(request.vid) && !SD_BUG(answer_deleted_heir);
+  return sender_may_be_deleted && (reads || request.kind == Kind::owners) ? Status::not_found : Status::ok;
 }
 
 }  // namespace sd

@@ -20,7 +20,8 @@ bool has_outlasted_entry(const cluster::State& state, const IoRequest& request);
 bool is_mistaken_for_child(const cluster::State& state, const IoRequest& request, Status reply);
 
 // The final status of a request that has succeeded. `sent_at`: the log index that its sender had applied.
-// not_found: it has read a deleted snapshot without knowing, and the blocks may have been freed.
+// not_found: it has read a deleted snapshot without knowing, or for a child that may be deleted itself. The blocks may
+// have been freed.
 // busy: it promises durability, but the entry or its replicas have changed, or this node knows less than the sender.
 Status verify_sharing(const cluster::State& state, const IoRequest& request, bool of_client, std::uint64_t sent_at);
 

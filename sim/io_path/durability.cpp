@@ -101,7 +101,8 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
     expect_durable(state, "a commit", [&](const Write& write) {
       return write.oid == oid && write.version == settled && write.generation == request->generation;
     });
-  if (request->op == ObjectOp::collect && oid.is_data() && !state.find(oid.vid())->hidden)
+  const bool removes_all_copies = request->op == ObjectOp::collect && request->previous != Version{};
+  if (removes_all_copies && oid.is_data() && !state.find(oid.vid())->hidden)
     expect_durable(state, "a removal", [&](const Write& write) {
       return !write.member_left && is_entry(write, oid.vid(), oid.index(), oid.index() + 1ull);
     });
