@@ -1,6 +1,7 @@
 // The stages of peering that deal with replicas without space. They run from reserve_level on.
 #include <algorithm>
 
+#include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/cluster/sidelining.hpp"
 #include "core/replication/object.hpp"
@@ -97,7 +98,8 @@ Request Peering::exclusion_request(NodeId member) const {
 
 Next Peering::on_exclusion_reply(Op& op, NodeId from, const Reply& reply) {
   if (reply.status == Status::stale) return {};
-  if (reply.status == Status::no_space && !cluster::leaves_when_full(context_.state, from)) return wait_for_space();
+  if (reply.status == Status::no_space && !cluster::leaves_when_full(context_.state, from))
+    return final_ && !SD_BUG(read_needs_marker) ? read_from_holders() : wait_for_space();
   if (reply.status != Status::ok) return {Next::Kind::again};
   take(op.waiting_for, from);
   if (!op.waiting_for.empty()) return {};

@@ -276,6 +276,28 @@ TEST(Reserve, ANodeWithoutRoomForMarkersIsSidelined) {
   expect_only_with_bug(SimBug::full_journal_stays_in, uses_many_objects_beside_a_full_journal);
 }
 
+std::string reads_beside_a_full_journal_that_is_needed() {
+  constexpr std::uint32_t count = 768;
+  Scenario s({.nodes = 3, .copies = 2, .objects = count});
+  fill(s, count, 8);
+  EXPECT_EQ(s.write(0, 0, 512), Answer::ok);
+  EXPECT_EQ(s.write(0, 2048, 128), Answer::ok);
+  const std::uint32_t full = s.holds(1, 0) ? 1 : 2;
+  s.fill_disk(full);
+  for (std::uint64_t bytes = 0; bytes < 2 * s.machine(full).options().journal_bytes; bytes += 256U << 10)
+    EXPECT_EQ(s.write(0, 0, 512), Answer::ok);
+  EXPECT_TRUE(s.came_by(Probe::replica_excluded));
+  EXPECT_EQ(s.order(client::NodeDrain{s.status(3 - full).id, true}), "");
+  s.run(seconds(1));
+  if (!s.read_all(0)) return "a read fails";
+  s.empty_disk(full);
+  return s.settle();
+}
+
+TEST(Reserve, ReadsNeedNoMarker) {
+  expect_only_with_bug(SimBug::read_needs_marker, reads_beside_a_full_journal_that_is_needed);
+}
+
 // A node of an earlier release may become the owner, and would trust an excluded replica.
 TEST(Reserve, NoReplicaIsExcludedBelowItsLevel) {
   Scenario s({.nodes = 3, .copies = 2, .data_strips = 2, .old_level = true});
