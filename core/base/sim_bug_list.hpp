@@ -434,6 +434,7 @@
   X(extent_log_before_super, "a store that grows while it is created writes a log before any superblock")             \
   X(answer_deleted_heir, "a deleted snapshot serves a deleted child whose owner does not know that yet")              \
   X(read_needs_marker, "a read fails if a replica without a copy has no room for its marker")                         \
+  X(forget_oldest_start, "an old image passes for the current drive once it has been refused often enough")           \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

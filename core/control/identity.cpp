@@ -120,7 +120,7 @@ std::string why_unreadable(std::span<const std::byte> file, const Levels& can) {
 }
 
 // The old identity may have recorded failed drives and lost writes, so this one assumes the worst. Its list of
-// incarnations is full, which stands for any older ones: see Identity::has_been.
+// incarnations is full, which stands for any older ones in earlier releases.
 Stored inherit(const Heritage& heritage) {
   Stored stored;
   stored.level = first_level;
@@ -250,7 +250,9 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     if (best->starts_since_loss != 0)
       starts_since_loss_ = static_cast<std::uint8_t>(std::min(best->starts_since_loss + 1, UINT8_MAX));
     earlier_ = std::move(best->earlier);
-    if (earlier_.size() == max_kept_incarnations) earlier_.pop_back();
+    // The first starts after an admission tell an image from its original, and lost_writes needs the newest ones.
+    if (earlier_.size() == max_kept_incarnations)
+      earlier_.erase(SD_BUG(forget_oldest_start) ? earlier_.end() - 1 : earlier_.begin() + UINT8_MAX);
     earlier_.insert(earlier_.begin(), best->incarnation);
   }
   if (is_first_start) slot_ = 1;
@@ -294,6 +296,12 @@ void Identity::fail(std::string reason) {
 void Identity::note_log(BufferPool& pool, std::vector<DiskOp>& disk) {
   if (had_log() || progress_ != Progress::ready) return;
   log_ = LogState::stored;
+  note(pool, disk);
+}
+
+void Identity::note_admitted(BufferPool& pool, std::vector<DiskOp>& disk) {
+  if (earlier_.size() <= 2 * peer::max_earlier_incarnations || starts_since_loss_ != 0) return;
+  earlier_.resize(peer::max_earlier_incarnations);
   note(pool, disk);
 }
 
@@ -360,8 +368,8 @@ std::vector<Incarnation> Identity::shown(Incarnation asked_for) const {
 }
 
 bool Identity::has_been(Incarnation incarnation) const {
-  if (std::ranges::find(earlier_, incarnation) != earlier_.end()) return true;
-  return earlier_.size() == max_kept_incarnations && starts_of(incarnation) < starts_of(earlier_.back());
+  const auto same_start = std::ranges::find(earlier_, starts_of(incarnation), starts_of);
+  return same_start != earlier_.end() ? *same_start == incarnation : starts_of(incarnation) < starts_of(incarnation_);
 }
 
 NodeId node_of_identity(std::span<const std::byte> file) {

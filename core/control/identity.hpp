@@ -94,6 +94,8 @@ class Identity {
   Incarnation rebuilt_from() const { return rebuilt_from_; }
   // It has one now. Writes that down, once; nothing waits for it.
   void note_log(BufferPool& pool, std::vector<DiskOp>& disk);
+  // The cluster has accepted this incarnation, so the list of earlier ones can be shortened.
+  void note_admitted(BufferPool& pool, std::vector<DiskOp>& disk);
   const std::vector<DiskRecord>& disks() const { return disks_; }
   const std::vector<FormerDrive>& former_drives() const { return former_drives_; }
   // Writes them down; durable when `noting` says no more.
@@ -117,7 +119,7 @@ class Identity {
   void note_level(Level level, BufferPool& pool, std::vector<DiskOp>& disk);
   Level level() const { return level_; }
   bool noting() const { return noting_; }
-  // Whether this disk has been that incarnation, or may have been: its list goes back only so far.
+  // Whether this disk has been that incarnation, or may have been: its list lacks that start.
   bool has_been(Incarnation incarnation) const;
   // Somebody knows this node by it. The last one asked for is named in every introduction from now on.
   void ask_for(Incarnation incarnation) { asked_for_ = incarnation; }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/peer/message.hpp"
 
 namespace sd::control {
@@ -28,6 +29,11 @@ class File {
     std::vector<DiskOp> ops;
     identity.note_log(pool_, ops);
     perform(identity, ops, torn ? 0 : 100);
+  }
+  void note_admitted(Identity identity) {
+    std::vector<DiskOp> ops;
+    identity.note_admitted(pool_, ops);
+    perform(identity, ops, 100);
   }
   void note_level(Identity& identity, Level level) {
     std::vector<DiskOp> ops;
@@ -176,9 +182,24 @@ TEST(Identity, RemembersSoManyIncarnationsAndShowsTheOneThatWasAskedFor) {
   EXPECT_EQ(identity.shown().size(), peer::max_earlier_incarnations);
   EXPECT_EQ(std::ranges::count(identity.shown(), second), 1);
   // What is older than the list may have been.
-  file.start();
-  file.start();
+  file.note_admitted(file.start());
   EXPECT_TRUE(file.start().has_been(first));
+}
+
+TEST(Identity, OfAnOldImageStaysStaleHoweverOftenItStarts) {
+  expect_only_bug_breaks(SimBug::forget_oldest_start, [] {
+    File file;
+    for (std::size_t i = 0; i < max_kept_incarnations; ++i) file.start();
+    file.note_admitted(file.start());
+    const std::vector<std::byte> image = file.bytes();
+    const Incarnation of_original = file.start().incarnation();
+    file.bytes() = image;
+    std::vector<Incarnation> own;
+    while (own.size() < 2 * max_kept_incarnations) own.push_back(file.start().incarnation());
+    const Identity identity = file.start();
+    for (const Incarnation each : own) EXPECT_TRUE(identity.has_been(each));
+    return !identity.has_been(of_original);
+  });
 }
 
 TEST(Identity, KeepsPathsAndFailedDrivesOnlyFromTheirLevelOn) {

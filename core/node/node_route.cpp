@@ -181,6 +181,7 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   replica_fx.store.notices.clear();
   if (control.has_log()) identity.note_log(pool, fx.disk);
   identity.note_level(control.state().level, pool, fx.disk);
+  if (control.lease().holds(now_)) identity.note_admitted(pool, fx.disk);
   const std::uint64_t space_left = store->space_left();
   replica->set_full(space_left < options.reserve_bytes);
   replica->set_reserve_low(space_left < options.reserve_bytes / 2);

@@ -251,7 +251,8 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
     known.held.reset();
     return;
   }
-  change.covers = known.covered ? blocks_of(~entry.missing) & ~*known.covered & ~known.written : ~Blocks{};
+  const Blocks written = known.written | in_parity_only(oid, vdi.redundancy(oid));
+  change.covers = known.covered ? blocks_of(~entry.missing) & ~*known.covered & ~written : ~Blocks{};
   known.covered = known.covered.value_or(Blocks{}) | blocks_of(~entry.missing);
   const Pieces completed = std::exchange(known.missing, entry.missing) & ~entry.missing & ~trimmed_[object];
   if (entry == ObjectMap::tombstone_of(vdi.vid)) {
