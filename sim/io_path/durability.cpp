@@ -106,7 +106,8 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
     expect_durable(state, "a removal", [&](const Write& write) {
       return !write.member_left && is_entry(write, oid.vid(), oid.index(), oid.index() + 1ull);
     });
-  if (request->op == ObjectOp::collect && oid.is_data()) objects_[oid].held.reset();
+  const bool drops_writes = request->op == ObjectOp::settle && request->drop && settled < objects_[oid].newest;
+  if (drops_writes || (request->op == ObjectOp::collect && oid.is_data())) objects_[oid].held.reset();
   if (is_change(*request)) on_write(state, packet.to, *request);
 }
 
@@ -297,9 +298,10 @@ void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, 
     const Object& own = objects_[oid];
     const Blocks covered =
         own.covered ? *own.covered | own.written | in_parity_only(oid, vdi.redundancy(oid)) : Blocks{};
-    if (!vdi.hidden && (lost & ~covered).any())
-      fail(std::string(step) + " takes blocks of object " + std::to_string(object) +
-           " from a child that still shares them");
+    for (std::size_t block = 0; !vdi.hidden && block < lost.size(); ++block)
+      if (lost.test(block) && !covered.test(block))
+        return fail(std::string(step) + " takes block " + std::to_string(block) + " of object " +
+                    std::to_string(object) + " from a child that still shares it");
     expect_durable(state, step, [&](const Write& write) {
       return (write.oid == oid || is_entry(write, child, object, object + 1)) && (write.change->covers & lost).any();
     });
