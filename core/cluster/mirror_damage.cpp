@@ -22,8 +22,9 @@ MirrorDamage new_damage(const State& state, const Mirror& mirror, Oid oid) {
   // A final transfer that is confirmed has replaced these objects. Readers of the old copy must not stop it.
   const MirrorTransfer& transfer = mirror.transfer;
   const Vdi* entry = state.find(oid.vid());
-  const bool is_replaced = transfer.manifest.is_final && transfer.repairs && entry && entry->frozen != 0;
   const auto note = [&](const std::string& vdi, const std::string& reader) {
+    const bool of_old_copy = entry && (entry->frozen != 0 || (reader == vdi && state.level >= operations_level));
+    const bool is_replaced = transfer.manifest.is_final && transfer.repairs && of_old_copy;
     const MirrorDamage::Object object{{vdi}, oid.is_data() ? oid.index() : MirrorDamage::index};
     if (is_replaced && std::ranges::count(mirror.checking.objects, object) > 0) return;
     if (!mirror.damage.covers(object) && vdi_may_read_from(state, reader, oid.vid())) found.add(object);

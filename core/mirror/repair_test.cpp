@@ -446,6 +446,21 @@ TEST(MirrorRepair, AReaderOfTheDamagedCopyDoesNotStopASwitchOver) {
   EXPECT_TRUE(w.is_whole());
 }
 
+// A conversion gives the copy objects of its own, which belong to no snapshot.
+TEST(MirrorRepair, AReaderOfAConvertedCopyDoesNotStopASwitchOver) {
+  Paired w;
+  const cluster::NoteDamage note{Oid::data(w.b.log.find("x")->vid, 0).value};
+  w.b.apply(note);
+  w.network = [&](std::uint32_t number) {
+    if (number == MirrorAdvance::number) w.b.apply(note);
+    return Fate::served;
+  };
+  EXPECT_EQ(w.a.ask(MirrorDemote{"m"}), "");
+  w.run();
+  EXPECT_EQ(w.b.ask(MirrorPromote{"m"}), "");
+  EXPECT_TRUE(w.is_whole());
+}
+
 TEST(MirrorRepair, ALostIndexGetsAFullCopy) {
   Paired w;
   w.b.apply(cluster::NoteDamage{Oid::index_object(w.b.log.find("x")->parent, 0).value});
