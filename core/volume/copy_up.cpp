@@ -445,12 +445,12 @@ std::optional<std::uint32_t> CopyUps::take_deep() {
 // The index is read anew then where a write of it failed.
 void CopyUps::on_generation() {
   std::erase_if(copies_, [](const auto& entry) { return entry.second.stage == Stage::uncertain; });
-  // A node may have returned with the object of a doubted entry. Only a new clearing sets that copy aside.
-  std::vector<std::uint32_t> doubted;
+  // A new object needs a new clearing, and no peering: collectors may remove some of its strips, and a node may have
+  // returned with the object of a doubted entry.
+  std::vector<std::uint32_t> unnamed;
   for (const auto& [index, copy] : copies_)
-    if (copy.stage == Stage::copying && copy.fresh && copy.awaited != no_node && !SD_BUG(first_write_meets_return))
-      doubted.push_back(index);
-  for (const std::uint32_t index : doubted) objects_.abandon(Oid::data(context_.vid, index));
+    if (copy.stage == Stage::copying && copy.fresh && !SD_BUG(first_write_meets_return)) unnamed.push_back(index);
+  for (const std::uint32_t index : unnamed) objects_.abandon(Oid::data(context_.vid, index));
 }
 
 const CopyUps::Known* CopyUps::entering(std::uint32_t index) const {

@@ -68,4 +68,25 @@ TEST(IndexEntries, ADeletedSnapshotGivesUpOneThatFailed) {
   expect_only_bug_breaks(SimBug::late_entry_undoes_trim, [] { return !retries_entry_of_snapshot(true); });
 }
 
+// Collectors remove its copies in the next generation, so that too few may be left for a peering.
+TEST(IndexEntries, AnInterruptedFirstCopyBeginsAgainWithoutPeering) {
+  expect_only_bug_breaks(SimBug::first_write_meets_return, [] {
+    SparseDisk disk(layers_level);
+    disk.snapshot("base");
+    disk.follow_snapshot();
+    disk.set_entry(0, ObjectMap::tombstone_of(disk.vid()));
+    disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply&) {
+      return request.op != peer::ObjectRequest::Op::zero;
+    };
+    EXPECT_EQ(disk.ask(IoRequest::Kind::write, 0, limits::block_size), std::nullopt);
+    disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+      reply.incomplete = request.op == peer::ObjectRequest::Op::query && request.oid.is_data();
+      return true;
+    };
+    disk.apply(cluster::Remove{3, 1});
+    disk.run(seconds(5));
+    return disk.stores(0);
+  });
+}
+
 }  // namespace sd::index_test
