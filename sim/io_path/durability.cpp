@@ -302,6 +302,7 @@ void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, 
       if (lost.test(block) && !covered.test(block))
         return fail(std::string(step) + " takes block " + std::to_string(block) + " of object " +
                     std::to_string(object) + " from a child that still shares it");
+    if (!own.covered) continue;  // an interrupted copy, which no index names
     expect_durable(state, step, [&](const Write& write) {
       return (write.oid == oid || is_entry(write, child, object, object + 1)) && (write.change->covers & lost).any();
     });
