@@ -189,7 +189,7 @@ void DurabilityChecker::on_write_reply(NodeId member, const peer::ObjectRequest&
   if (status == Status::ok) acknowledge(member, request.oid, request.version);
   std::erase_if(volatile_, [&](const Write& write) {
     if (write.oid != request.oid || write.member != member) return false;
-    if (status == Status::no_space && write.version == request.version) {
+    if ((status == Status::no_space || status == Status::damaged) && write.version == request.version) {
       write.change->failed = true;  // nothing relies on it, at the other replicas either
       doubt(write);
     }
