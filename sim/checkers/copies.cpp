@@ -170,7 +170,7 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
   for (const Oid oid : objects) {
     const cluster::Vdi* vdi = state.find(oid.vid());
     if (!vdi) return "object " + to_string(oid) + " is stored and its disk is gone";
-    if (vdi->deleting) continue;
+    if (vdi->deleting || oid.is_remains()) continue;  // the simulator of disasters checks that remains are removed
     // Of a former disk of that number, and removed when this one is used for the first time.
     const auto is_void = [&](const auto& reader) {
       return std::ranges::all_of(reader->strips(oid), [&](std::uint8_t strip) {

@@ -118,9 +118,11 @@ void DurabilityChecker::on_write(const cluster::State& state, NodeId member, con
     rows.sent |= 1U << request.strip;
     if (request.length > rows.length) rows = {request.offset, request.length, rows.sent};
   }
-  if (Object& object = objects_[request.oid]; request.version > object.newest)
+  if (Object& object = objects_[request.oid]; request.version > object.newest) {
+    if (request.previous == Version{}) object.by_guests.reset();
     if (request.previous < std::exchange(object.newest, request.version))
       object.held.reset();  // peering dropped writes
+  }
   if (request.length == 0 || !sent_.emplace(member, request.oid, request.version).second) return;
   const auto [at, first] = changes_.try_emplace({request.oid, request.version});
   Change& change = at->second;

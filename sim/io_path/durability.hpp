@@ -66,7 +66,7 @@ class DurabilityChecker final : public Observer {
   };
   // Of a data object.
   struct Object {
-    Blocks written, by_guests;      // ever
+    Blocks written, by_guests;      // ever; by guests: since the object's first write
     Blocks held;                    // those that certainly hold data
     std::optional<Blocks> covered;  // by its index entries
     Pieces missing = ~Pieces{0};    // by the last one
