@@ -158,6 +158,7 @@ void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Pay
   if (pass_) {
     if (!entry()) return;
     replied_at_ = now;
+    if (status == Status::away) began_ = now;  // waiting for absent nodes is no work
     pass_->on_reply(number, status, payload, out.requests);
     end_block_pass(now);
     return;
