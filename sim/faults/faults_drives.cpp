@@ -44,7 +44,7 @@ bool fail_reads(Injector& in, FaultClass kind) {
 
 // Some syncs happen only when a node starts, or at the checkpoint when it stops.
 bool fail_syncs(Injector& in, FaultClass kind) {
-  if (!in.may_lose()) return false;
+  if (!in.may_lose() || !in.may_fail_a_drive()) return false;
   NodeMachine& machine = in.node(in.bad_node);
   machine.disk.config.bad_syncs_of = any_files(in);
   misbehave(in, kind, in.bad_node, &DiskConfig::sync_error_per_thousand, 50 + in.choose(900));

@@ -27,11 +27,6 @@ void take_down(Injector& in, FaultClass kind, NodeSet nodes) {
   in.restart_after(kind, nodes, any_outage(in));
 }
 
-// A node with a further drive continues without the one that fails. That destroys copies, which `crash` excludes.
-bool may_fail_writes(const Config& config) {
-  return config.copies > 1 && (config.disks == 1 || (config.faults & bit(FaultClass::crash)) == 0);
-}
-
 // The node must exit, and what it had not made durable is gone as with its power.
 void fail_writes(Injector& in) {
   const MachineId node = in.any_node();
@@ -45,7 +40,7 @@ bool lose_within_redundancy(Injector& in, FaultClass kind) {
     const MachineId node = in.any_node();
     if (!in.node(node).running() || !in.can_spare_a_copy()) return false;
     take_down(in, kind, 1u << node);
-  } else if (kind == FaultClass::power && may_fail_writes(in.config) &&
+  } else if (kind == FaultClass::power && in.config.copies > 1 && in.may_fail_a_drive() &&
              in.world.decisions.chance(Site::disk_fault, 1, 4)) {
     fail_writes(in);
   } else {
