@@ -4,7 +4,9 @@
 
 #include <map>
 
+#include "core/cluster/some_members.hpp"
 #include "core/volume/block_cache.hpp"
+#include "core/volume/volume.hpp"
 
 namespace sd {
 namespace cache_file_test {
@@ -42,6 +44,31 @@ struct CacheInFile : ::testing::Test {
   const std::uint64_t space = cache.new_space();
   std::map<std::uint64_t, std::string> stored;
 };
+
+TEST_F(CacheInFile, AVolumeDoesNotEndWhileItWaitsForTheFile) {
+  cluster::State state = cluster::testing::some_members(3);
+  const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 0, 0, std::move(body)}); };
+  apply(cluster::Format{1, 3, true, 0});
+  state.level = listing_level;
+  apply(cluster::CreateVdi{"a", limits::object_size, 3});
+  const Vid vid = state.find("a")->vid;
+  apply(cluster::TakeOwnership{vid, 1, 1, 0});
+  const cluster::Placement placement(state);
+  Volume volume(0, 1, vid, pool, state, placement, {}, &cache);
+  VolumeEffects out;
+  volume.set_serving(0, true, out);
+  cache.insert(cache.new_space() - 1, 0, pool.zeros(block).bytes());  // the space that the volume has taken
+  perform();
+  volume.tick(seconds(1), out);
+  ASSERT_TRUE(volume.prepare_to_end(seconds(1), out));
+
+  IoRequest read;
+  read.kind = IoRequest::Kind::read;
+  read.length = block;
+  volume.submit(seconds(1), 1, std::move(read), out);
+  ASSERT_TRUE(out.requests.empty());
+  EXPECT_FALSE(volume.prepare_to_end(seconds(1000), out));
+}
 
 TEST_F(CacheInFile, APlaceIsNeverReadAndWrittenAtOnce) {
   ASSERT_TRUE(fetch());

@@ -138,7 +138,7 @@ bool Volume::rests() const {
 }
 
 bool Volume::prepare_to_end(Time now, VolumeEffects& out) {
-  if (awake_ || scans() || copying()) return false;
+  if (awake_ || !idle() || scans() || copying()) return false;  // a read from the cache file wakes no volume
   if (context_.dirty.empty() || SD_BUG(end_volume_unflushed)) return true;
   enter(now, out, [&] { settle(); });
   return false;

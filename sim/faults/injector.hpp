@@ -55,12 +55,12 @@ class Injector {
 
   // --- Rules. With break_plan they allow everything.
   bool permits(bool survivable);
-  bool may_lose();  // as many nodes as the redundancy allows
+  bool may_lose();    // as many nodes as the redundancy allows
+  bool may_forget();  // a node with its vote, for good
   // A node with a further drive continues without the one that fails. That destroys copies, which `crash` excludes.
   [[nodiscard]] bool may_fail_a_drive() const {
     return config.disks == 1 || (config.faults & bit(FaultClass::crash)) == 0;
   }
-  bool may_forget();  // a node with its vote, for good
   // While nodes are away or recovery runs: the log shows every fault, and each object can lose one more copy.
   bool can_spare_a_copy() const;
   bool misses_a_drive() const;
