@@ -59,13 +59,21 @@ TEST_F(CacheInFile, AVolumeDoesNotEndWhileItWaitsForTheFile) {
   volume.set_serving(0, true, out);
   cache.insert(cache.new_space() - 1, 0, pool.zeros(block).bytes());  // the space that the volume has taken
   perform();
-  volume.tick(seconds(1), out);
-  ASSERT_TRUE(volume.prepare_to_end(seconds(1), out));
+  for (int i = 1; i <= 4; ++i) {
+    volume.tick(seconds(i), out);
+    volume.prepare_to_end(seconds(i), out);
+    for (const auto& [to, flush] : std::exchange(out.requests, {})) {
+      peer::ObjectReply reply = peer::addressed_reply(flush);
+      reply.generation = flush.generation;
+      volume.on_reply(seconds(i), to, std::move(reply), out);
+    }
+  }
+  ASSERT_TRUE(volume.prepare_to_end(seconds(5), out));
 
   IoRequest read;
   read.kind = IoRequest::Kind::read;
   read.length = block;
-  volume.submit(seconds(1), 1, std::move(read), out);
+  volume.submit(seconds(5), 1, std::move(read), out);
   ASSERT_TRUE(out.requests.empty());
   EXPECT_FALSE(volume.prepare_to_end(seconds(1000), out));
 }

@@ -21,7 +21,8 @@
 // again, except for SealVdi and MarkClean, which promise no more than a guest's flush does. That only must not leave a
 // write on stopped members alone.
 //
-// Not checked: whether a member's flush really syncs (replica_checker.hpp), and copies made by recovery.
+// Not checked: whether a member's flush really syncs (replica_checker.hpp), copies made by recovery, and writes that a
+// member has refused.
 #pragma once
 #include <tuple>
 
