@@ -524,7 +524,8 @@ TEST(FullMember, StripsThatItHasNoRoomForAreReadFromTheOthers) {
 TEST(PlantedBugs, AVoteForOneThatHoldsNothingOfTheLog) {
   expect_caught(SimBug::promote_unheard, [] {
     std::string said;
-    for (std::uint64_t seed = 1; seed <= 4; ++seed) {  // whose turn it is to get a vote is decided by ids
+    // Node ids decide which node gets the vote.
+    for (std::uint64_t seed = 1; seed <= 4; ++seed) {
       const SimBug bug = std::exchange(planted_bug, SimBug::count);  // it would be caught while the cluster forms
       Scenario s({.nodes = 4, .copies = 2, .zones = 3, .seed = seed});
       planted_bug = bug;
