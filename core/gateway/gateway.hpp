@@ -99,6 +99,7 @@ class Gateway final : private VdiJobs::Host {
   std::size_t under_way() const { return pending_.size(); }
   std::size_t checks_under_way() const;  // of those
   std::size_t volumes() const { return volumes_.size(); }
+  std::uint64_t next_origin() const { return next_number_; }  // requests so far have a lower Origin::number
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
 

@@ -26,6 +26,12 @@ std::pair<Blocks, Blocks> blocks_of_write(Redundancy redundancy, const peer::Obj
   return {touched, data};
 }
 
+// Peering then copies the member's writes to others, which make them durable.
+bool has_left(const cluster::State& state, NodeId id) {
+  const cluster::Member* member = state.member(id);
+  return !member || !member->up || member->sidelined || member->draining;
+}
+
 }  // namespace
 
 // False for an entry whose number is in use again.
@@ -64,7 +70,7 @@ void DurabilityChecker::on_answered(const Host& at, const IoDone& done) {
     Change& change = *write.change;
     const std::uint64_t object = std::uint64_t{write.oid.index()} * limits::object_size;
     if (change.promised_at == 0 && write.acknowledged != 0 && change.origin.gateway == at.id &&
-        change.origin.number > abandoned_up_to_[at.id] && change.sent_at >= done.ticket &&
+        change.origin.number >= abandoned_below_[at.id] && change.sent_at >= done.ticket &&
         begin < object + limits::object_size && object < end &&
         at.receipt_for(write.oid, change.origin.number).unanswered == 0 && !is_in_flight(change))
       change.promised_at = last_ticket_;
@@ -91,8 +97,6 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
     std::erase_if(volatile_, [&](const Write& write) {
       return !write.member_stopped && write.member == from.id && write.generation < state.epochs.back().log_index;
     });
-  if (const auto* asked = std::get_if<peer::GatewayRequest>(&packet.message))
-    last_origin_[from.id] = std::max(last_origin_[from.id], asked->origin);
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (!request || request->asker != peer::Asker::owner || !is_current(state, request->vid)) return;
   const Oid oid = request->oid;
@@ -137,7 +141,7 @@ void DurabilityChecker::on_write(const cluster::State& state, NodeId member, con
     on_entry(state, request, change);
   if (state.is_up(member))
     volatile_.push_back({member, request.oid, request.version, request.offset, request.length, request.generation,
-                         request.origin != Origin{}, 0, false, !state_.is_up(member), &change});
+                         request.origin != Origin{}, 0, false, has_left(state_, member), &change});
 }
 
 // The range of a strip's trim stands for whole rows of the object.
@@ -231,8 +235,7 @@ void DurabilityChecker::on_committed(const cluster::CommandBody& command) {
   const auto* join = command.get_if<cluster::Join>();
   for (Write& write : volatile_) {
     write.member_returned = write.member_returned || (write.member_stopped && join && join->member.id == write.member);
-    const cluster::Member& member = *state_.member(write.member);
-    write.member_left = write.member_left || !member.up || member.sidelined || member.draining;
+    write.member_left = write.member_left || has_left(state_, write.member);
     if (write.acknowledged == 0 && write.generation != state_.generation(write.oid.vid())) doubt(write);
   }
 }

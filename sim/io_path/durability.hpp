@@ -89,7 +89,7 @@ class DurabilityChecker final : public Observer {
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
   void on_committed(const cluster::CommandBody& command) override;
-  void on_hung_up(const Host& at) override { abandoned_up_to_[at.id] = last_origin_[at.id]; }
+  void on_hung_up(const Host& at) override { abandoned_below_[at.id] = at.gateway->next_origin(); }
   void on_stopped(const Host& at, bool power) override;
   bool is_current(const cluster::State& state, Vid vid);
   void on_write(const cluster::State& state, NodeId member, const peer::ObjectRequest& request);
@@ -118,7 +118,7 @@ class DurabilityChecker final : public Observer {
   std::map<std::uint64_t, Pieces> trimmed_;         // whole, by object number: their index entries need no copy
   std::map<std::uint64_t, GuestRequest> requests_;  // of guests, by ticket
   std::uint64_t arrivals_ = 0, last_ticket_ = 0;
-  std::map<NodeId, std::uint64_t> last_origin_, abandoned_up_to_;  // Origin::number, by gateway
+  std::map<NodeId, std::uint64_t> abandoned_below_;  // Origin::number, by gateway
 };
 
 }  // namespace sd::sim::io_path
