@@ -37,7 +37,10 @@ peer::JoinRequest Joining::request() const {
 std::optional<peer::JoinRequest> Joining::ask(Time now) {
   if (context_.stage != Stage::running || now - asked_ < join_interval) return {};
   // A member can be promoted, so it must first be certain to vote again, also after a restart.
-  if (context_.written_off_at != 0 && (context_.identity.has_lost_log() || context_.identity.noting())) return {};
+  // Without a leader it asks nevertheless, because it may have been removed from the log's configuration.
+  const bool is_catching_up =
+      context_.identity.has_lost_log() ? context_.raft->leader() != 0 : context_.identity.noting();
+  if (context_.written_off_at != 0 && is_catching_up) return {};
   if (context_.raft->leader() != 0 || led_at_ == 0) led_at_ = now;
   watch_leader(now);
   // After a forced recovery, a survivor's state is still that of the old log.

@@ -122,6 +122,25 @@ std::string meets_an_outdated_voter() {
 
 TEST(RebuiltDirectory, DoesNotVoteBeforeItHasCaughtUp) { EXPECT_EQ(meets_an_outdated_voter(), ""); }
 
+// The leader stops calling a drained node once it is down, which can be before the node has received the log.
+TEST(RebuiltDirectory, FindsTheLeaderAgainAfterItWasRemovedForGood) {
+  Scenario s(with_drives({.nodes = 4}));
+  fill(s);
+  const NodeId id = s.status(3).id;
+  const auto log = [&] { return NodeInvariants::log_of(*s.machine(3).node()); };
+  ASSERT_EQ(s.order(client::NodeDrain{id, true}), "");
+  s.run(seconds(20));
+  lose_directory(s, 3);
+  s.start({3});
+  ASSERT_TRUE(s.until([&] { return log() != nullptr && log()->term() > 0; }));
+  s.partition({0, 1, 2}, {3});
+  ASSERT_TRUE(s.until([&] { return s.state(0).member(id) == nullptr; }));
+  s.run(seconds(60));
+  s.heal_network();
+  EXPECT_TRUE(s.until([&] { return s.state(0).is_up(id); })) << s.trouble();
+  EXPECT_EQ(s.settle(), "");
+}
+
 // The rebuilt node's state copy is newer than the log that a forced recovery has kept, so it exits. A service manager
 // restarts it at once. As the second voter it would take the majority with it.
 std::string exits_again_and_again() {
