@@ -149,6 +149,37 @@ TEST_F(ObjectLogTest, AReadThatFailsAtOneReplicaReturnsToOneThatWasLate) {
   });
 }
 
+// Peering can exclude a full replica without a new generation.
+TEST_F(ObjectLogTest, AReadReturnsToALateReplicaWhenTheOthersAreExcluded) {
+  context.code.emplace(ec::EcPolicy{2, 1});
+  for (const bool coded : {false, true}) {
+    Object& object = ready_object(coded ? 1 : 0);
+    object.redundancy = coded ? Redundancy{2, 1} : Redundancy{1, 1};
+    object.acting = coded ? ActingSet{1, 2, 3} : ActingSet{1, 2};
+    if (coded) object.strips = {1, 2, 3};
+    object.settled = object.version = {Version::generation_of(context.generation, 0), 1};
+    const auto read = [&] {
+      Op op;
+      op.kind = Op::Kind::read;
+      op.length = limits::block_size;
+      log.enqueue(object, context.ops.insert(std::move(op)));
+    };
+    read();
+    ASSERT_EQ(requests.back().first, 1U);
+    log.reads().retry(requests.back().second.id);
+    const std::uint64_t id = requests.back().second.id;
+    ASSERT_NE(requests.back().first, 1U);
+    requests.clear();
+
+    log.reads().put_back(id, *context.ops.find(id));
+    object.acting.pop_back();
+    if (coded) object.strips.pop_back();
+    read();  // the first one starts again before it
+    EXPECT_EQ(requests.size(), 2U) << coded;
+    for (const auto& [to, request] : requests) EXPECT_EQ(to, 1U);
+  }
+}
+
 // Each replica would reply that it has no strip, and that would start the next peering and the same read.
 TEST_F(ObjectLogTest, TheStripsOfARemovedObjectAreNotCompared) {
   context.code.emplace(ec::EcPolicy{2, 1});

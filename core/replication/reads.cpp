@@ -34,9 +34,12 @@ static void note_error(Op::Failures& failures, NodeId member) {
   failures.tried.push_back(member);
 }
 
-static void forget_tried(Op::Failures& failures) {
+// Too few replicas are left untried. True if some were only late: then all are tried again. This is decided when the
+// request starts, because peering may have changed the replicas since the timeout.
+static bool begin_again(Op::Failures& failures) {
+  if (std::exchange(failures.late, 0) == 0) return false;
   failures.tried.clear();
-  failures.late = 0;
+  return true;
 }
 
 std::unique_ptr<CodedIo> Reads::plan(const Object& object, Op& op, bool empty) const {
@@ -48,7 +51,8 @@ std::unique_ptr<CodedIo> Reads::plan(const Object& object, Op& op, bool empty) c
     left_out.resize(failed);
     if (io) return io;
   }
-  return coded::plan(object, op, empty);
+  if (auto io = coded::plan(object, op, empty)) return io;
+  return begin_again(op.failures) ? plan(object, op, empty) : nullptr;
 }
 
 void Reads::start(Object& object, std::uint64_t id) {
@@ -74,7 +78,8 @@ void Reads::start(Object& object, std::uint64_t id) {
     send_parts(object, id, op);
     return;
   }
-  const NodeId target = reader_for(object, op);
+  NodeId target = reader_for(object, op);
+  if (target == 0 && begin_again(op.failures)) target = reader_for(object, op);
   if (target == 0) {
     read_failed(object, id, op);
     return;
@@ -142,9 +147,7 @@ void Reads::retry(std::uint64_t id) {
     retry_parts(id, op);
     return;
   }
-  // After all were tried, begin again with the first.
   note_timeout(op.failures, op.waiting_for.front());
-  if (op.failures.tried.size() >= op.object->readers().size()) forget_tried(op.failures);
   requeue_read(id, op);
 }
 
@@ -333,7 +336,7 @@ void Reads::requeue_part(std::uint64_t id, Op& op, bool at_once) {
   if (at_once) queues_.pump(object);
 }
 
-// Members that are late are left out; after too many, all are tried again. A verification gives way.
+// Members that are late are left out. A verification gives way.
 void Reads::retry_parts(std::uint64_t id, Op& op) {
   if (op.kind == Op::Kind::verify) {
     Object& object = *op.object;
@@ -344,7 +347,6 @@ void Reads::retry_parts(std::uint64_t id, Op& op) {
   }
   for (const CodedIo::Part& part : op.coded->parts)
     if (!part.here && !contains(op.failures.tried, part.member)) note_timeout(op.failures, part.member);
-  if (op.object->readers().size() < op.failures.tried.size() + op.object->redundancy.data) forget_tried(op.failures);
   requeue_part(id, op);
 }
 
