@@ -71,6 +71,8 @@ void Admin::on_checked(const client::SdResponse& response) {
   const auto report = client::report_from<client::VdiCheckReport>(*data);
   auto& asked = *next_.get_if<client::VdiCheck>();
   if (!report || report->next > report->end || !report->gets_on_from(asked.first)) {
+    // A liar can change the range of a forwarded check, or the reply. `dog` then reports an error.
+    if (report && world_.evil && !world_.evil->is_over()) return again(pause);
     world_.fail(Violation::Class::safety, "a check of a disk does not get on");
     return;
   }
