@@ -95,8 +95,11 @@ Peering::Next Peering::set_aside() {
   for (const auto& [from, reply] : answers_) {
     const bool may_fill = reply.incomplete ? object_.oid.is_data() && reply.digest != peer::ObjectReply::digest_of_zeros
                                            : is_lost_ || !is_note_new_ || reply.newest() < winner_;
-    if (may_fill && note_.fillable.any() && note_.wants(tag_of(from), reply.newest(), LossNote::decode(reply.note)))
-      holders.push_back(from);
+    const bool is_wanted = may_fill && note_.wants(tag_of(from), reply.newest(), LossNote::decode(reply.note));
+    // A reply describes only the node's newest strip, and a rebuild removes the others.
+    const bool may_hide_strip =
+        object_.redundancy.coded() && (reply.incomplete || (reply.exists && reply.newest() < winner_));
+    if (note_.fillable.any() && (is_wanted || may_hide_strip)) holders.push_back(from);
   }
   if (holders.empty()) return make_equal();
   stage_ = Stage::setting_aside;
