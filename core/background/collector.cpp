@@ -375,7 +375,8 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
                                                                         : Candidate::Step::collect);
       break;
     case Candidate::Step::verify:
-      if (!reply.exists || reply.incomplete || reply.newest() < candidate.info.version) {
+      if (!reply.exists || reply.incomplete ||
+          (!candidate.info.incomplete && reply.newest() < candidate.info.version)) {
         ++stats_.kept;
         again_ = true;
         break;

@@ -7,6 +7,7 @@
 // lost blocks of it, since nobody who was asked could read them, first takes from here what it can: a disk that cannot
 // read now may do so later, and this copy may be the last. A new epoch drops the objects that are being looked
 // at; the next pass comes by them again.
+// The version of an incomplete copy does not count: it may be that of writes which peering has dropped.
 //
 // Why a removal cannot hit what is being written: it names the version that was looked at and does nothing to a newer
 // one. And an index entry is set on all members before the first write of its object is sent, so an object that was

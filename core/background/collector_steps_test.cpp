@@ -90,6 +90,19 @@ TEST_F(CollectorSteps, ACopyGoesOnlyIfEveryMemberHasAWholeAndCurrentOne) {
   expect_kept_if_any_member([](auto& reply) { reply.generation = 0; });
 }
 
+// Peering has dropped that copy's last writes, and the pull that replaced them was interrupted.
+TEST_F(CollectorSteps, AnIncompleteCopyGoesAlthoughItsVersionIsNewer) {
+  const auto removes_newer = [&](bool incomplete, bool members_are_whole) {
+    return removes([&](std::size_t i, peer::ObjectReply& reply) {
+      if (i == own_copy) reply.version = version(owned_at, 6);
+      reply.incomplete = i == own_copy ? incomplete : i == last_member && !members_are_whole;
+    });
+  };
+  EXPECT_TRUE(removes_newer(true, true));
+  EXPECT_FALSE(removes_newer(true, false));
+  EXPECT_FALSE(removes_newer(false, true));
+}
+
 TEST_F(CollectorSteps, ANewEpochAtAnyStepEndsThePass) {
   for (std::size_t step = 0; step <= last_member; ++step) {
     const cluster::State before = state_;
