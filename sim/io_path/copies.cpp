@@ -41,7 +41,8 @@ std::vector<Oid> CopyChecker::named_objects() {
         return ObjectMap::entries_of(ask(id, ObjectOp::read, index, object * size, size).payload, vid).front().owner !=
                0;
       };
-      if (std::ranges::all_of(cluster_.acting(index), names_it)) named.push_back(Oid::data(vid, object));
+      if (!refused_.contains(Oid::data(vid, object)) && std::ranges::all_of(cluster_.acting(index), names_it))
+        named.push_back(Oid::data(vid, object));
     }
   }
   return named;
@@ -50,6 +51,16 @@ std::vector<Oid> CopyChecker::named_objects() {
 void CopyChecker::on_committed(const cluster::CommandBody& command) {
   if (command.is<cluster::MarkClean, cluster::MarkRangesClean>()) marked_ = true;
   if (cluster_.state().epochs.size() > 1) period_ = cluster::current_period(cluster_.state(), cluster::default_pool);
+}
+
+// A refused entry may still take effect. Below ranges_level, recovery visits only the objects that the owner has named.
+void CopyChecker::on_replied(const Host&, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const peer::ObjectRequest& request = arrival.request;
+  if (request.op != ObjectOp::write || cluster_.state().level >= ranges_level) return;
+  const bool is_entry = !request.oid.is_data() && request.length == limits::index_entry_size;
+  const Oid oid = is_entry ? Oid::data(request.vid, request.offset / limits::index_entry_size) : request.oid;
+  if (is_entry && reply.status == Status::no_space) refused_.insert(oid);
+  if (!is_entry && reply.status == Status::ok) refused_.erase(oid);
 }
 
 void CopyChecker::step() {

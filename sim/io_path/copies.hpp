@@ -18,6 +18,7 @@ class CopyChecker final : public Observer {
 
  private:
   void on_committed(const cluster::CommandBody& command) override;
+  void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   std::vector<Oid> named_objects();
   peer::ObjectReply ask(NodeId member, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length,
                         std::size_t strip = 0);
@@ -28,6 +29,7 @@ class CopyChecker final : public Observer {
 
   Context& context_;
   Cluster& cluster_;
+  std::set<Oid> refused_;  // objects whose first write has failed at the index entry
   bool marked_ = false;
   std::uint64_t period_ = 0;  // log index of the one in which recovery ran last
 };
