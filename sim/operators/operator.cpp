@@ -139,10 +139,11 @@ void Operator::switch_recovery() {
   if (finishing_ || choose(3) == 0) world_.nodes[any]->order(cluster::SwitchRecovery{finishing_ || choose(2) == 0});
 }
 
-// It is over only when no disk is on its way any more.
+// It is over only when no conversion runs. After a liar has damaged a VDI, its conversion waits out the grace time.
 bool Operator::idle() const {
   const NodeMachine& any = *world_.nodes.front();
-  if (alters_ && any.running() && !any.node()->state().converting().empty()) return false;
+  const bool may_be_blocked = world_.evil && !world_.evil->is_over();
+  if (alters_ && !may_be_blocked && any.running() && !any.node()->state().converting().empty()) return false;
   return step_ == Step::off || step_ == Step::over;
 }
 
