@@ -1,6 +1,7 @@
 #include "core/vdi_jobs/reclaim.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "core/base/limits.hpp"
 #include "core/base/random.hpp"
@@ -16,6 +17,14 @@ constexpr Time first_pause = seconds(1), longest_pause = seconds(300), longest_d
 constexpr Time pause_per_hidden_entry = seconds(1);  // bounds the fruitless passes of the whole cluster
 constexpr Time rest_per_work = 10;  // a pause is at least this many times as long as the pass before it
 constexpr Time repeat_reclaim_after = seconds(1);
+
+// A copy from the parent can end after its entry was sealed. An heir that has read the index before then still names
+// the ancestor's object, and will name this entry's when it reads the index again.
+std::set<Vid> with_ancestors(const cluster::State& state, Vid vid) {
+  std::set<Vid> chain;
+  for (const cluster::Vdi* each = state.find(vid); each; each = state.find(each->parent)) chain.insert(each->vid);
+  return chain;
+}
 
 }  // namespace
 
@@ -191,10 +200,11 @@ void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Pay
     } else if (!SD_BUG(release_shared)) {
       // Whom nobody knows sees nothing himself, if the writes that he was frozen with are over. But others may see an
       // object of his that lacks something.
+      const std::set<Vid> chain = with_ancestors(state_, vid_);
       for (auto& [index, viewers] : viewers_) {
         const ObjectMap::Object& object = objects[index - at_];
         if (object.base == vid_ && object.owner == whom) to_fill_.emplace_back(whom, index);
-        if ((object.owner != vid_ || !sees) && object.base != vid_) continue;
+        if ((!chain.contains(object.owner) || !sees) && !chain.contains(object.base)) continue;
         ++viewers;
         shared_ = true;
         if (const auto own = std::ranges::lower_bound(own_, index); own != own_.end() && *own == index) own_.erase(own);
