@@ -68,6 +68,7 @@ def test_copies_of_old_data_rise_as_machines_join(hosts):
     assert read.returncode == 0 and "failed" not in read.stdout
     assert third.dog("status")["status"] == "DEGRADED"
     first.start()
+    wait_healthy(first, 3)
     third.stop()
     assert "vm" in [each["name"] for each in third.dog("vdi", "list")]  # through a seed
     assert third.run("dog", "node", "info").returncode == 2

@@ -131,8 +131,13 @@ def test_zeros_that_a_lost_index_knew_of_are_not_silently_replaced(cluster):
     survivor = next(node for node in nodes if node not in lost)
     wait_until("the failure", lambda: "NODE_AWAITED" in codes(survivor))
     declare(survivor, *lost)
-    wrong = {index for index, byte in enumerate(first_blocks(survivor, "vm")) if byte != b"\0"}
-    assert wrong and wrong <= listed(survivor, "vm", "older") | listed(survivor, "vm", "unreadable")
+    # Surviving strips fill unreadable blocks meanwhile, so a read that fails is compared with the earlier list.
+    unreadable = listed(survivor, "vm", "unreadable")
+    found = first_blocks(survivor, "vm")
+    failed = {index for index, byte in enumerate(found) if byte is None}
+    older = {index for index, byte in enumerate(found) if byte not in (None, b"\0")}
+    assert failed | older
+    assert failed <= unreadable and older <= listed(survivor, "vm", "older")
 
 
 def lose_what_a_mirror_has(cluster):
