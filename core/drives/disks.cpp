@@ -265,7 +265,9 @@ bool Disks::has_place() const {
 }
 
 std::uint64_t Disks::space_left() const {
-  const bool all_emptied = std::ranges::all_of(disks_.all, &Disk::emptying);
+  // As in DiskRing::lay_out, drives that are being emptied take new objects if no other is in use.
+  const bool all_emptied =
+      std::ranges::all_of(disks_.all, [](const Disk& disk) { return !disk.used || disk.emptying; });
   std::uint64_t most = 0;
   for (const Disk& disk : disks_.all) {
     if (disk.number == 0 && is_first_barred_) continue;

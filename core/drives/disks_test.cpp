@@ -213,6 +213,16 @@ TEST(Disks, AnObjectLeavesADiskThatIsEmptied) {
   EXPECT_EQ(node.violation(), "");
 }
 
+// It gets the new objects then, so its space counts.
+TEST(Disks, ADriveThatIsEmptiedIsNotFullWhileTheOnlyOtherOneOpens) {
+  Node node;
+  node.start(1);
+  node.disks().empty(0, true);
+  StoreEffects not_run;
+  node.disks().add(0, 1, 2, not_run);
+  EXPECT_GT(node.disks().space_left(), 0U);
+}
+
 TEST(Disks, WhatALostDiskHadIsNotDenied) {
   Node node;
   node.write_alone(1, 1);
