@@ -441,6 +441,8 @@ void World::on_phase() {
       break;
     case Phase::settle:
       if (now < phase_limit_) break;
+      // An early fault may have lost the first order.
+      if (newest_state().grace_ms != grace_of(config)) nodes[0]->order(cluster::SetGrace{grace_of(config)});
       for (auto& guest : guests) guest->stop_new_work();
       if (op) op->finish();
       if (snapshots) snapshots->finish();
