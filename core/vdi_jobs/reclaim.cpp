@@ -18,7 +18,7 @@ constexpr Time pause_per_hidden_entry = seconds(1);  // bounds the fruitless pas
 constexpr Time rest_per_work = 10;  // a pause is at least this many times as long as the pass before it
 constexpr Time repeat_reclaim_after = seconds(1);
 
-// A copy from the parent can end after its entry was sealed. An heir that has read the index before then still names
+// A copy from the parent can end after its entry was sealed. A child that has read the index before then still names
 // the ancestor's object, and will name this entry's when it reads the index again.
 std::set<Vid> with_ancestors(const cluster::State& state, Vid vid) {
   std::set<Vid> chain;

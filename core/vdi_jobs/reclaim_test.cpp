@@ -38,7 +38,7 @@ class ReclaimTest : public ::testing::Test {
       const auto [number, request] = out.requests[i];
       if (request.kind == IoRequest::Kind::drop) return true;
       if (i == 1) meanwhile();
-      const ObjectMap::Object object = i == 1 && heirs_view ? *heirs_view : ObjectMap::Object{request.vid};
+      const ObjectMap::Object object = i == 1 && childs_view ? *childs_view : ObjectMap::Object{request.vid};
       const Payload owners{pool.copy_of(ObjectMap::encode_answer({object}))};
       reclaim.on_answer(seconds(1), number, i == 1 ? answer : Status::ok, owners, out);
     }
@@ -48,23 +48,23 @@ class ReclaimTest : public ::testing::Test {
   BufferPool pool;
   cluster::State state = cluster::testing::some_members(3);
   cluster::DiskId hidden;
-  std::optional<ObjectMap::Object> heirs_view;  // instead of an object of its own
+  std::optional<ObjectMap::Object> childs_view;  // instead of an object of its own
 };
 
 TEST_F(ReclaimTest, WhatNoHeirSeesIsDropped) {
   EXPECT_TRUE(drops(Status::ok, [] {}));
 }
 
-// A copy from the parent has ended after the heir had read this entry's index.
-TEST_F(ReclaimTest, AnHeirThatStillSeesTheParentsObjectSharesThisOne) {
+// A copy from the parent has ended after the child had read this entry's index.
+TEST_F(ReclaimTest, AChildThatStillSeesTheParentsObjectSharesThisOne) {
   apply(cluster::SealVdi{hidden});
   const Vid parent = std::exchange(hidden, snapshot("second")).vid;
   apply(cluster::SealVdi{hidden});
   apply(cluster::DeleteVdi{hidden});
   EXPECT_TRUE(drops(Status::ok, [] {}));
-  heirs_view = {parent};
+  childs_view = {parent};
   EXPECT_FALSE(drops(Status::ok, [] {}));
-  heirs_view = {state.find("a")->vid, 1, parent};
+  childs_view = {state.find("a")->vid, 1, parent};
   EXPECT_FALSE(drops(Status::ok, [] {}));
 }
 
