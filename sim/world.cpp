@@ -313,6 +313,8 @@ bool World::collected() {
     // A pass that is under way may have been where a block rotted since.
     if (first) scrubs_wanted_.push_back(recovery.scrub_passes + 2);
     all = all && recovery.collected && (!scrubs_often(config) || recovery.scrub_passes >= scrubs_wanted_[i]);
+    // A copy that was refused in a clean range opens a new epoch, but only after a pause.
+    all = all && recovery.objects_without_space == 0;
     // A damaged journal can leave damaged blocks. The first scrub repairs them, right after the recovery.
     if ((circumstances.struck & state_losses) != 0) all = all && recovery.scrub_passes > 0;
   }
@@ -337,6 +339,7 @@ std::string World::troubles() const {
     if (!status.trouble.empty()) text += " (" + status.trouble + ")";
     if (status.recovery.sweeping) text += ", sweeps its disks";
     if (!status.recovery.collected) text += ", has yet to remove what is stored in vain";
+    if (status.recovery.objects_without_space > 0) text += ", has no space for some copies";
     if (status.requests > 0) text += ", has " + std::to_string(status.requests) + " requests under way";
   }
   for (const auto& guest : guests) text += "; " + guest->waiting_for();
