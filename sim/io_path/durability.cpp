@@ -32,6 +32,11 @@ bool has_left(const cluster::State& state, NodeId id) {
   return !member || !member->up || member->sidelined || member->draining;
 }
 
+bool is_acting(const cluster::State& state, const cluster::Vdi& vdi, Oid oid, NodeId id) {
+  const std::size_t width = vdi.redundancy(oid).size();
+  return std::ranges::count(cluster::Placement(state).of(cluster::default_pool).acting(oid, width), id) != 0;
+}
+
 }  // namespace
 
 // False for an entry whose number is in use again.
@@ -82,7 +87,8 @@ void DurabilityChecker::on_flushed(const cluster::State& state, Vid vid, std::ui
     return write.oid.vid() == vid && write.acknowledged != 0 && write.change->promised_at != 0 &&
            write.change->promised_at < ticket;
   };
-  expect_durable(state, "a flush", [&](const Write& write) { return is_promised(write) && !write.member_left; });
+  expect_durable(state, "a flush",
+                 [&](const Write& write) { return is_promised(write) && !write.member_left && !write.displaced; });
   if (context_.plan.long_absences || context_.plan.level < keepers_level) return;
   std::map<const Change*, std::size_t> absent;
   for (const Write& write : volatile_)
@@ -233,9 +239,12 @@ void DurabilityChecker::on_stopped(const Host& at, bool) {
 
 void DurabilityChecker::on_committed(const cluster::CommandBody& command) {
   const auto* join = command.get_if<cluster::Join>();
+  const bool is_new_epoch = !state_.epochs.empty() && state_.epochs.back().log_index == state_.applied;
   for (Write& write : volatile_) {
     write.member_returned = write.member_returned || (write.member_stopped && join && join->member.id == write.member);
     write.member_left = write.member_left || has_left(state_, write.member);
+    if (const cluster::Vdi* vdi = state_.find(write.oid.vid()); vdi && is_new_epoch)
+      write.displaced = write.displaced || !is_acting(state_, *vdi, write.oid, write.member);
     if (write.acknowledged == 0 && write.generation != state_.generation(write.oid.vid())) doubt(write);
   }
 }
@@ -367,9 +376,7 @@ void DurabilityChecker::expect_durable(const cluster::State& state, const char* 
     const cluster::Vdi* vdi = !write.change->failed && relied_on(write) ? state.find(write.oid.vid()) : nullptr;
     if (!vdi || vdi->deleting || write.generation < vdi->created_index || write.generation > state.generation_of(*vdi))
       continue;
-    const std::size_t width = vdi->redundancy(write.oid).size();
-    const ActingSet acting = cluster::Placement(state).of(cluster::default_pool).acting(write.oid, width);
-    if (!write.member_stopped && std::ranges::find(acting, write.member) == acting.end()) continue;
+    if (!write.member_stopped && !is_acting(state, *vdi, write.oid, write.member)) continue;
     fail(std::string(step) + " relies on " + (write.of_guest ? "a guest's" : "the owner's") + " write to object " +
          to_string(write.oid) + " at " + std::to_string(write.offset) + "+" + std::to_string(write.length) +
          ", which is " + (write.acknowledged == 0 ? "in flight" : "not flushed") + " at " +

@@ -59,6 +59,8 @@ class DurabilityChecker final : public Observer {
     bool member_left = false;  // it has stopped, or was removed, sidelined or drained
     Change* change = nullptr;
     bool member_returned = false;
+    bool displaced =
+        false;  // another node has had the member's place in some epoch since, so a flush may have skipped it
   };
   // Of one erasure-coded write.
   struct Rows {
