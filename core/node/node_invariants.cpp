@@ -48,6 +48,8 @@ std::uint64_t NodeInvariants::durable_ticket(const Node& node) {
   return node.impl_->control.opened() ? raft::durable_ticket(node.impl_->control.raft()) : 0;
 }
 
+bool NodeInvariants::has_stored_log(const Node& node) { return node.impl_->identity.had_log(); }
+
 const raft::Raft* NodeInvariants::log_of(const Node& node) {
   return node.impl_->control.ready() ? &node.impl_->control.raft() : nullptr;
 }

@@ -30,6 +30,7 @@ class NodeInvariants {
   static void each_store(const Node& node, const std::function<void(std::uint8_t disk, const Store&)>& visit);
   static std::uint64_t durable_ticket(const Node& node);
   static const raft::Raft* log_of(const Node& node);  // null until it is loaded
+  static bool has_stored_log(const Node& node);       // according to its identity
   static bool serves(const Shard& shard, Vid vid);    // see Gateway::serves
   static peer::SentMessages sent(const Node& node);
   static std::size_t volumes(const Node& node);

@@ -39,7 +39,9 @@ std::string check_admissions(const NodeMachine& leader, std::uint64_t appended,
       const raft::Raft* own = machine->running() ? NodeInvariants::log_of(*machine->node()) : nullptr;
       if (!own || machine->standing().id != id) return false;
       const NodeStatus status = machine->node()->status(machine->local_time());
-      return status.incarnation == incarnation && (status.has_lost_log || own->durable_index() == 0);
+      // While a snapshot replaces the log, only committed entries count as durable, and a restart forgets which are.
+      const bool replaces_log = own->snapshot_index() > 0 && NodeInvariants::has_stored_log(*machine->node());
+      return status.incarnation == incarnation && (status.has_lost_log || (own->durable_index() == 0 && !replaces_log));
     });
   };
   for (std::uint64_t index = std::max(appended, log.snapshot_index()) + 1; index <= log.last_index(); ++index) {
