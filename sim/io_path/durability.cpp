@@ -304,7 +304,10 @@ void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, 
   const Object& source = objects_[Oid::data(hidden, object)];
   const bool has_own_blocks =
       source.covered && state.level >= (state.find(hidden)->policy != 0 ? coded_blocks_level : own_blocks_level);
-  const Blocks lost = freed & source.held & (has_own_blocks ? ~Blocks{} : source.covered.value_or(Blocks{}));
+  // Parities do not show whether a write has left only zeros.
+  const Oid shared = Oid::data(hidden, object);
+  const Blocks held = source.held & ~in_parity_only(shared, state.find(hidden)->redundancy(shared));
+  const Blocks lost = freed & held & (has_own_blocks ? ~Blocks{} : source.covered.value_or(Blocks{}));
   for (const Vid child : state.children(hidden)) {
     const cluster::Vdi& vdi = *state.find(child);
     if (!is_current(state, child) || vdi.inherited <= std::uint64_t{object} * limits::object_size) continue;
