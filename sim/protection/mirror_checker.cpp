@@ -35,6 +35,9 @@ void MirrorChecker::on_transition(const Transition& change, Side& side, Side& pe
       attributes_[name][attributes_text(change.after, *vdi)] = context_.now;
     }
   if (!before) return;
+  if (before->cuts.size() == cluster::max_mirror_cuts && after->cuts.size() == cluster::max_mirror_cuts)
+    for (const cluster::MirrorCut& cut : before->cuts)
+      if (std::ranges::count(after->cuts, cut.serial, &cluster::MirrorCut::serial) == 0) pushed_out_.insert(cut.serial);
   if (change.command.is<cluster::Tick>()) check_lag(change, side);
   if (after->sends() && before->vdis.members != after->vdis.members) context_.count(Count::mirror_member_changes);
 
@@ -132,6 +135,7 @@ void MirrorChecker::check_lag(const Transition& change, const Side& side) {
 
 void MirrorChecker::check_bytes(const cluster::Mirror& before, const Side& side) {
   const cluster::MirrorManifest& manifest = before.transfer.manifest;
+  if (pushed_out_.contains(manifest.base != 0 ? manifest.base : before.current)) return;
   if (manifest.base == 0 && before.current != 0) side.site->fail("a transfer is not incremental");
   const bool repairs = !sides_[0].site->losses.empty() || !sides_[1].site->losses.empty();
   if (side.disturbed || repairs || manifest.base == 0) return;

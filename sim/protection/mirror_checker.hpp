@@ -53,6 +53,7 @@ class MirrorChecker {
   Time last_forced_ = 0;
   std::map<std::uint64_t, std::uint64_t> sent_bytes_;              // by ticket
   std::set<std::uint64_t> mismatched_;                             // tickets
+  std::set<std::uint64_t> pushed_out_;                             // serials of cuts that a full list has dropped
   std::map<std::uint64_t, Taken> cuts_;                            // by serial
   std::map<std::string, std::map<std::string, Time>> attributes_;  // of each VDI, and until when a primary had them
 };
