@@ -15,7 +15,10 @@ class ObjectLogTest : public ::testing::Test, private OpOwner {
     context.requests = &requests;
     context.notices = &notices;
   }
-  void finish(std::uint64_t op, Status, Payload&&) override { context.ops.erase(op); }
+  void finish(std::uint64_t op, Status, Payload&&) override {
+    context.ops.erase(op);
+    if (on_next_finish) std::exchange(on_next_finish, {})();
+  }
   void restored(Oid) override {}
   std::uint64_t write_of(Object& object, Version previous, Version version) {
     Op op;
@@ -55,6 +58,7 @@ class ObjectLogTest : public ::testing::Test, private OpOwner {
     return object.reads == 0 && object.waiting.empty();
   }
 
+  std::function<void()> on_next_finish;
   BufferPool pool;
   cluster::State state;
   cluster::Placement placement;
@@ -146,6 +150,30 @@ TEST_F(ObjectLogTest, AReadThatFailsAtOneReplicaReturnsToOneThatWasLate) {
     reply.status = Status::io_error;
     log.on_reply(request.id, *context.ops.find(request.id), failing, std::move(reply));
     return failing != late && requests.back().first == late;
+  });
+}
+
+// Another replica may have taken the write, and peering may yet drop it.
+TEST_F(ObjectLogTest, AReadThatARefusedWriteStartsWaitsForPeering) {
+  std::uint32_t index = 0;
+  expect_only_bug_breaks(SimBug::read_after_refusal, [&] {
+    Object& object = ready_object(index++);
+    object.acting = {1, 2};
+    object.version = {Version::generation_of(context.generation, 0), 1};
+    const auto begin = [&](Op::Kind kind) {
+      Op op;
+      op.kind = kind;
+      op.length = limits::block_size;
+      log.enqueue(object, context.ops.insert(std::move(op)));
+    };
+    begin(Op::Kind::write);
+    const std::uint64_t write = requests.back().second.id;
+    requests.clear();
+    on_next_finish = [&] { begin(Op::Kind::read); };
+    peer::ObjectReply reply;
+    reply.status = Status::no_space;
+    log.on_reply(write, *context.ops.find(write), 2, std::move(reply));
+    return object.waiting.size() == 1 && object.reads == 0;
   });
 }
 

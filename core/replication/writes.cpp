@@ -188,8 +188,9 @@ void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, const Re
   }
   erase_id(object.writes, id);
   // The write's end can start further requests at once. They must wait until peering has decided what remains of it.
-  queues_.demote(object);
+  if (!SD_BUG(read_after_refusal)) queues_.demote(object);
   context_.finish(id, status == Status::no_space ? Status::no_space : Status::io_error);
+  if (SD_BUG(read_after_refusal)) queues_.demote(object);
 }
 
 void Writes::repeat(const Object& object) {
