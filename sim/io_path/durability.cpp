@@ -97,8 +97,25 @@ void DurabilityChecker::on_flushed(const cluster::State& state, Vid vid, std::ui
       fail("a flush succeeds although a write to " + to_string(write.oid) + " is only on replicas that have stopped");
 }
 
+// A later owner cannot know of an exclusion, so its flush would count on that replica.
+void DurabilityChecker::on_forwarded_reply(const Host& owner, NodeId gateway, const peer::GatewayReply& reply) {
+  const auto origin = forwarded_.extract({gateway, reply.id});
+  if (!origin || reply.status != Status::ok) return;
+  expect_durable(owner.state, "a reply beside an excluded replica", [&](const Write& write) {
+    const auto excludes = [&](const auto& each) {
+      return each.first.first == write.oid && each.second == write.generation;
+    };
+    return write.of_guest && write.change->origin == origin.mapped() && !write.member_left &&
+           write.generation == owner.state.generation(write.oid.vid()) && std::ranges::any_of(excluded_, excludes);
+  });
+}
+
 void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
   const cluster::State& state = from.state;
+  if (const auto* forwarded = std::get_if<peer::GatewayRequest>(&packet.message))
+    if (forwarded->op == peer::GatewayRequest::Op::write)
+      forwarded_[{from.id, forwarded->id}] = {from.id, forwarded->origin};
+  if (const auto* reply = std::get_if<peer::GatewayReply>(&packet.message)) on_forwarded_reply(from, packet.to, *reply);
   if (std::holds_alternative<peer::DigestReply>(packet.message))  // it has flushed the writes of earlier epochs
     std::erase_if(volatile_, [&](const Write& write) {
       return !write.member_stopped && write.member == from.id && write.generation < state.epochs.back().log_index;
@@ -118,6 +135,8 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
     });
   const bool drops_writes = request->op == ObjectOp::settle && request->drop && settled < objects_[oid].newest;
   if (drops_writes || (request->op == ObjectOp::collect && oid.is_data())) objects_[oid].held.reset();
+  if (request->op == ObjectOp::exclude) excluded_[{oid, packet.to}] = request->generation;
+  if (is_change(*request) || request->op == ObjectOp::pull) excluded_.erase({oid, packet.to});
   if (is_change(*request)) on_write(state, packet.to, *request);
 }
 

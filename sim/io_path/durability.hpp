@@ -14,6 +14,7 @@
 //   removing an emptied object             its index entry
 //   committing a pending write of strips   that write
 //   a guest's flush                        the writes that were acknowledged before it began
+//   the reply to a forwarded write         that write, if a replica of its object is excluded
 //   HandOver                               the guests' writes
 //   MarkClean, MarkRangesClean             all writes of earlier epochs, to those ranges
 //
@@ -86,6 +87,7 @@ class DurabilityChecker final : public Observer {
   void on_submitted(const Host& at, std::uint64_t ticket, const IoRequest& request) override;
   void on_answered(const Host& at, const IoDone& done) override;
   void on_flushed(const cluster::State& state, Vid vid, std::uint64_t ticket);
+  void on_forwarded_reply(const Host& owner, NodeId gateway, const peer::GatewayReply& reply);
   void on_sent(const Host& from, const Packet& packet) override;
   void on_arrived(const Host&, const Arrival& arrival) override { arrivals_ = arrival.number; }
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
@@ -119,6 +121,8 @@ class DurabilityChecker final : public Observer {
   std::set<std::tuple<std::uint64_t, std::uint64_t, std::uint64_t>> moves_;
   std::map<std::uint64_t, Pieces> trimmed_;         // whole, by object number: their index entries need no copy
   std::map<std::uint64_t, GuestRequest> requests_;  // of guests, by ticket
+  std::map<std::pair<NodeId, std::uint64_t>, Origin> forwarded_;  // by gateway and request id
+  std::map<std::pair<Oid, NodeId>, std::uint64_t> excluded_;      // generations, until the member gets a write again
   std::uint64_t arrivals_ = 0, last_ticket_ = 0;
   std::map<NodeId, std::uint64_t> abandoned_below_;  // Origin::number, by gateway
 };

@@ -60,37 +60,18 @@ TEST(IoPathWords, WinOverTheSeedUnlessTheyConflict) {
 // Whether a bug is found does not depend on sanitizers, and looking for it takes them minutes.
 #if defined(SD_SIM_BUGS) && defined(NDEBUG)
 TEST(IoPathSeeds, CatchPlantedBugs) {
-  const RecordedBug bugs[] = {{SimBug::ack_before_all_members, 1},
-                              {SimBug::skip_flush, 1},
-                              {SimBug::skip_checksum, 3},
-                              {SimBug::skip_peering, 1},
-                              {SimBug::accept_version_gap, 1},
-                              {SimBug::journal_skip_replay, 1},
-                              {SimBug::apply_before_sync, 1},
-                              {SimBug::trim_keeps_data, 1},
-                              {SimBug::lose_index_entry, 1},
-                              {SimBug::flush_one_member, 1},
-                              {SimBug::delta_keeps_all, 1},
-                              {SimBug::keep_abandoned, 91},
-                              {SimBug::forward_with_fewer, 10},
-                              {SimBug::settle_before_flush, 3},
-                              {SimBug::stale_parity, 82},
-                              {SimBug::one_strip_for_two, 133},
-                              {SimBug::read_past_write, 1},
-                              {SimBug::mixed_rows, 20},
-                              {SimBug::copy_unflushed, 1},
-                              {SimBug::copy_partly, 1},
-                              {SimBug::copy_over_own, 1},
-                              {SimBug::release_shared, 1},
-                              {SimBug::punch_seen, 1},
-                              {SimBug::punch_unflushed, 35},
-                              {SimBug::move_before_flush, 8},
-                              {SimBug::write_while_moving, 8},
-                              {SimBug::collect_early, 2},
-                              {SimBug::fua_unsynced, 7},
-                              {SimBug::ignore_generation, 1},
-                              {SimBug::repeat_writes, 9},
-                              {SimBug::keep_trimmed, 4}};
+  const RecordedBug bugs[] = {
+      {SimBug::ack_before_all_members, 1}, {SimBug::skip_flush, 1},          {SimBug::skip_checksum, 3},
+      {SimBug::skip_peering, 1},           {SimBug::accept_version_gap, 1},  {SimBug::journal_skip_replay, 1},
+      {SimBug::apply_before_sync, 1},      {SimBug::trim_keeps_data, 1},     {SimBug::lose_index_entry, 1},
+      {SimBug::flush_one_member, 1},       {SimBug::delta_keeps_all, 1},     {SimBug::keep_abandoned, 91},
+      {SimBug::forward_with_fewer, 10},    {SimBug::settle_before_flush, 3}, {SimBug::stale_parity, 82},
+      {SimBug::one_strip_for_two, 133},    {SimBug::read_past_write, 1},     {SimBug::mixed_rows, 20},
+      {SimBug::copy_unflushed, 1},         {SimBug::copy_partly, 1},         {SimBug::copy_over_own, 1},
+      {SimBug::release_shared, 1},         {SimBug::punch_seen, 1},          {SimBug::punch_unflushed, 35},
+      {SimBug::move_before_flush, 8},      {SimBug::write_while_moving, 8},  {SimBug::collect_early, 2},
+      {SimBug::fua_unsynced, 7},           {SimBug::ignore_generation, 1},   {SimBug::repeat_writes, 9},
+      {SimBug::never_write_through, 1},    {SimBug::keep_trimmed, 4}};
   for (const RecordedBug& bug : bugs)
     expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run(seed).outcome != Outcome::ok; });
 }
