@@ -52,6 +52,7 @@ class StoredMember {
   void set_full(bool full);
   // All its free space is reserved for writes, also after a restart.
   void set_tight(bool tight);
+  bool is_tight() const { return tight_; }
   // It is tight, or has lacked space for a copy in this epoch and still misses it.
   bool may_lack_copies() const;
   bool wants_new_epoch(Time now) { return replica_->wants_new_epoch(now); }  // see Replica

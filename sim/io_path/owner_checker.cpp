@@ -6,6 +6,18 @@
 
 namespace sd::sim::io_path {
 
+void OwnerChecker::on_submitted(const Host&, std::uint64_t ticket, const IoRequest& request) {
+  if (request.kind == IoRequest::Kind::read) client_reads_[ticket] = {request.vid, request.created_index};
+}
+
+void OwnerChecker::on_answered(const Host& at, const IoDone& done) {
+  const auto read = client_reads_.extract(done.ticket);
+  if (!read || done.status != Status::ok) return;
+  const auto [vid, known_as] = read.mapped();
+  if (const cluster::Vdi* vdi = at.state.find(vid); vdi && vdi->hidden && vdi->known_as == known_as)
+    context_.fail(at.name() + " lets a client read a deleted snapshot");
+}
+
 void OwnerChecker::on_sent(const Host& from, const Packet& packet) {
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (!request) return;

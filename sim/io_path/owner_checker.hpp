@@ -1,5 +1,6 @@
 // Checks what owners and collectors send, so that no further fault is needed to show a mistake:
 // - One node at a time serves a VDI. A read needs a lease, and waits for overlapping writes.
+// - A client's read does not succeed at a node that knows that its snapshot is deleted.
 // - A version names one write. It goes to no fewer replicas than the minimum, and a guest's never to a sealed snapshot.
 // - A guest's write that all its replicas have taken is not applied again, unless they may have lost it, or
 //   the format level lets background jobs discard its record.
@@ -22,6 +23,8 @@ class OwnerChecker final : public Observer {
     bool peered = false;  // since it was sent
   };
 
+  void on_submitted(const Host& at, std::uint64_t ticket, const IoRequest& request) override;
+  void on_answered(const Host& at, const IoDone& done) override;
   void on_sent(const Host& from, const Packet& packet) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_stopped(const Host& at, bool power) override;
@@ -33,8 +36,9 @@ class OwnerChecker final : public Observer {
   Context& context_;
   Cluster& cluster_;
   std::map<Oid, std::map<Version, Write>> writes_;
-  std::map<std::pair<Origin, std::uint32_t>, const Write*> attempts_;  // the last for each object, since a power loss
-  std::set<std::tuple<Oid, std::uint64_t, std::uint64_t>> reads_;      // with generation and id
+  std::map<std::pair<Origin, std::uint32_t>, const Write*> attempts_;    // the last for each object, since a power loss
+  std::set<std::tuple<Oid, std::uint64_t, std::uint64_t>> reads_;        // with generation and id
+  std::map<std::uint64_t, std::pair<Vid, std::uint64_t>> client_reads_;  // by ticket: the VDI and its `known_as`
 };
 
 }  // namespace sd::sim::io_path

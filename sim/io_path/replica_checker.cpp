@@ -25,6 +25,9 @@ void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
   if (arrival.request.op == ObjectOp::pull ||
       (is_change(arrival.request) && arrival.request.version.generation >= fence.generation))
     fence.reported = std::max(fence.reported, arrival.request.version);
+  // A request that is in flight together with a pull may change what the pull finds.
+  if (may_lower_version(arrival.request) || is_change(arrival.request)) pulls_[at.id].erase(arrival.request.oid);
+  if (arrival.request.op == ObjectOp::pull) note_pull(at, arrival.request);
   if (!may_lower_version(arrival.request)) return;
   Copy& copy = copies_[at.id][arrival.request.oid];
   copy = {{}, {}, 0, arrivals_, copy.replacing + 1};
@@ -34,6 +37,7 @@ void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const pe
   const peer::ObjectRequest& request = arrival.request;
   Copy& copy = copies_[at.id][request.oid];
   if (may_lower_version(request) && copy.replacing > 0) --copy.replacing;
+  if (request.op == ObjectOp::pull) pulls_[at.id].erase(request.oid);
   if (reply.status != Status::ok) return;
   check_fences(at, arrival, reply);
   if (request.op == ObjectOp::flush) return note_flush(at, arrival.number);
@@ -81,6 +85,30 @@ void ReplicaChecker::check_query(const Host& at, const Arrival& arrival, const p
     fail(at, arrival, "has lost version " + describe(least));
   if (vdi && copy.excluded_in >= vdi->created_index && !reply.incomplete)
     fail(at, arrival, "has forgotten its exclusion");
+  if (vdi && copy.excluded_in >= vdi->created_index && reply.cause == peer::ObjectReply::Cause::interrupted)
+    fail(at, arrival, "reports its exclusion as an interrupted copy");
+}
+
+void ReplicaChecker::note_pull(const Host& at, const peer::ObjectRequest& request) {
+  const Copy& copy = copies_[at.id][request.oid];
+  const cluster::Vdi* vdi = at.state.find(request.vid);
+  if (!vdi || copy.replacing > 0 || request.strip != 0 || lack_drives_.contains(at.id)) return;
+  Fetches& fetches = pulls_[at.id][request.oid];
+  fetches.have_no_space = request.keep_reserve && at.member.is_tight() && !at.member.store().holds(request.oid);
+  if (copy.acknowledged.empty() || copy.excluded_in != 0 || context_.plan.damage) return;
+  const auto history = at.placement.of(at.state, request.vid).history(at.state, request.oid);
+  fetches.need_durable_source =
+      copy.acknowledged.rbegin()->second.log_index() >= vdi->created_index &&
+      std::ranges::all_of(history, [&](const auto& period) { return period.took_writes(at.id); });
+}
+
+void ReplicaChecker::check_fetch(const Host& from, const Packet& packet, const peer::ObjectRequest& request) {
+  const auto pull = pulls_[from.id].find(request.oid);
+  if (pull == pulls_[from.id].end()) return;
+  if (request.op == ObjectOp::fetch_info && pull->second.need_durable_source && !request.fua)
+    context_.fail(from.name() + " replaces a current copy with data that may be volatile: " + describe(packet));
+  if (request.op == ObjectOp::fetch && pull->second.have_no_space && from.member.is_tight())
+    context_.fail(from.name() + " takes its reserve for a new copy: " + describe(packet));
 }
 
 void ReplicaChecker::note_flush(const Host& at, std::uint64_t arrived) {
@@ -90,6 +118,7 @@ void ReplicaChecker::note_flush(const Host& at, std::uint64_t arrived) {
 }
 
 void ReplicaChecker::on_sent(const Host& from, const Packet& packet) {
+  if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message)) check_fetch(from, packet, *request);
   if (const auto* request = std::get_if<peer::DigestRequest>(&packet.message))
     surveys_.try_emplace({from.id, request->id}, arrivals_);
   if (const auto* reply = std::get_if<peer::DigestReply>(&packet.message))
@@ -98,6 +127,7 @@ void ReplicaChecker::on_sent(const Host& from, const Packet& packet) {
 
 void ReplicaChecker::on_stopped(const Host& at, bool power) {
   fences_.erase(at.id);
+  pulls_.erase(at.id);
   // At the next start, damage to an unflushed direct write cannot be told from a torn write.
   const bool may_look_torn = context_.plan.damage && at.id == damaged_node;
   for (auto& [oid, copy] : copies_[at.id]) {

@@ -2,7 +2,8 @@
 // - It refuses a generation that it knows to be superseded.
 // - After a query or a removal, no write of an earlier round changes the object.
 // - It keeps the versions that it has acknowledged. Those before a flush, FUA write or digest survive a power loss.
-// - A copy that it has excluded stays incomplete until it is replaced.
+// - A copy that it has excluded stays incomplete until it is replaced, and does not pass for an interrupted one.
+// - It replaces a copy that missed no epoch only with durable data, and a new copy leaves the reserve alone.
 #pragma once
 #include "sim/io_path/cluster.hpp"
 
@@ -28,18 +29,27 @@ class ReplicaChecker final : public Observer {
     std::map<std::uint64_t, Version> earlier{};
   };
 
+  // Of a pull in flight.
+  struct Fetches {
+    bool need_durable_source = false;
+    bool have_no_space = false;
+  };
+
   void on_arrived(const Host& at, const Arrival& arrival) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_sent(const Host& from, const Packet& packet) override;
   void on_stopped(const Host& at, bool power) override;
   void check_fences(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply);
   void check_query(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply);
+  void note_pull(const Host& at, const peer::ObjectRequest& request);
+  void check_fetch(const Host& from, const Packet& packet, const peer::ObjectRequest& request);
   void note_flush(const Host& at, std::uint64_t arrived);
   void fail(const Host& at, const Arrival& arrival, const std::string& what);
 
   Context& context_;
   std::map<NodeId, std::map<Oid, Copy>> copies_;
   std::map<NodeId, std::map<Oid, Fence>> fences_;
+  std::map<NodeId, std::map<Oid, Fetches>> pulls_;
   std::set<NodeId> lack_drives_;
   std::uint64_t arrivals_ = 0;
   std::map<std::pair<NodeId, std::uint64_t>, std::uint64_t> surveys_;  // by leader and id: `arrivals_` at the start
