@@ -290,6 +290,7 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   known.covered = known.covered.value_or(Blocks{}) | blocks_of(~entry.missing);
   const Pieces completed = std::exchange(known.missing, entry.missing) & ~entry.missing & ~trimmed_[object];
   if (entry == ObjectMap::tombstone_of(vdi.vid)) {
+    change.only_tidies = (change.covers & blocks_of(trimmed_[object])).none();
     known.held.reset();
     return;
   }
@@ -369,8 +370,8 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
       // A copy can outlast the parent. Only an object's first entry matters then.
       const bool may_adopt =
           (context_.plan.deletions || context_.plan.flattens) && (parent || !write.change->covers.all());
-      const bool matters =
-          write.of_guest || (!may_adopt && write.change->covers.any() && object_of(write).by_guests.any());
+      const bool matters = write.of_guest || (!may_adopt && !write.change->only_tidies && write.change->covers.any() &&
+                                              object_of(write).by_guests.any());
       return !seal->unflushed && write.oid.vid() == seal->snapshot.vid && matters && !write.member_left;
     });
   } else if (const auto* release = command.get_if<cluster::ReleaseVdi>()) {

@@ -41,8 +41,9 @@ class DurabilityChecker final : public Observer {
   struct Change {
     Blocks covers;  // the blocks of its data object that it is the first to cover
     Blocks touches;
-    Pieces completes = 0;  // of an index entry, after a copy
-    bool failed = false;   // for lack of space, or on a damaged block
+    Pieces completes = 0;      // of an index entry, after a copy
+    bool failed = false;       // for lack of space, or on a damaged block
+    bool only_tidies = false;  // a tombstone for an object that was empty already
     Origin origin;
     std::uint64_t sent_at = 0;      // ticket of the latest guest request at that time
     std::uint64_t promised_at = 0;  // likewise, when its guest got the reply; 0: it has not
