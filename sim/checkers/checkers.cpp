@@ -88,7 +88,8 @@ void Checkers::follow_leader(const NodeMachine& machine, Seen& seen) {
     expect(Violation::Class::safety, check_leader(machine, seen.led_commit));
   seen.led_commit = log->commit_index();
   if (log->last_index() <= appended_) return;
-  if (!world_.evil) expect(Violation::Class::safety, check_admissions(machine, appended_, world_.nodes));
+  if (!world_.evil)
+    expect(Violation::Class::safety, check_admissions(machine, appended_, world_.config.lease, world_.nodes));
   appended_ = log->last_index();
   world_.faults->on_moment(Moment::proposal, machine.id());
   world_.stir_guests();

@@ -31,7 +31,7 @@ std::string check_leader(const NodeMachine& leader, std::uint64_t committed) {
   return is_early ? leader.name() + " changes the voters while an earlier change may be in flight" : "";
 }
 
-std::string check_admissions(const NodeMachine& leader, std::uint64_t appended,
+std::string check_admissions(const NodeMachine& leader, std::uint64_t appended, Time lease,
                              std::span<const std::unique_ptr<NodeMachine>> nodes) {
   const raft::Raft& log = *NodeInvariants::log_of(*leader.node());
   const auto lacks_log = [&](NodeId id, Incarnation incarnation) {
@@ -51,6 +51,8 @@ std::string check_admissions(const NodeMachine& leader, std::uint64_t appended,
     const auto* join = command ? command->body.get_if<cluster::Join>() : nullptr;
     if (join && lacks_log(join->member.id, join->member.incarnation))
       return leader.name() + " admits a node that holds no log";
+    if (const Time now = leader.local_time(); join && log.contact(join->member.id, now) + lease <= now)
+      return leader.name() + " admits a node that does not reply";
   }
   return "";
 }

@@ -16,8 +16,8 @@ class NodeMachine;
 std::string check_leader(const NodeMachine& leader, std::uint64_t committed);
 
 // The leader's entries after `appended` admit only processes that hold a log of their own, since a member can be
-// promoted.
-std::string check_admissions(const NodeMachine& leader, std::uint64_t appended,
+// promoted. And each has replied within a lease, or it could not keep one.
+std::string check_admissions(const NodeMachine& leader, std::uint64_t appended, Time lease,
                              std::span<const std::unique_ptr<NodeMachine>> nodes);
 
 // No shard serves once any node has applied the removal of its process.
