@@ -62,9 +62,11 @@ void Fences::add(const cluster::State& state, Fence fence) {
   lowest = std::max(lowest, fence.second);
 }
 
-bool Fences::refuses(const Request& change) const {
-  const auto at = lowest_.find(change.oid);
-  return at != lowest_.end() && change.version.generation < at->second;
+bool Fences::refuses(const Request& change) const { return refuses(change.oid, change.version.generation); }
+
+bool Fences::refuses(Oid oid, std::uint64_t generation) const {
+  const auto at = lowest_.find(oid);
+  return at != lowest_.end() && generation < at->second;
 }
 
 }  // namespace sd::member_detail

@@ -41,6 +41,7 @@ class Fences {
 
   void add(const cluster::State& state, Fence fence);
   bool refuses(const Request& change) const;
+  bool refuses(Oid oid, std::uint64_t generation) const;  // as in Version
   std::size_t size() const { return lowest_.size(); }
 
  private:

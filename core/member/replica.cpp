@@ -109,6 +109,12 @@ bool Replica::is_fenced(NodeId from, const Request& request) {
     context_.answer(from, context_.reply_to(request, first_write ? Status::behind : Status::no_space, std::nullopt));
     return true;
   }
+  // An owner of release 0.2.0 names no round even when it removes the whole object.
+  const bool rounds_are_named = request.previous != Version{} || context_.state.level >= retries_level;
+  if (op == Request::Op::collect && rounds_are_named && context_.reserve.fences_removal(request)) {
+    context_.answer(from, context_.reply_to(request, Status::behind, std::nullopt));
+    return true;
+  }
   if (first_write || op == Request::Op::collect || op == Request::Op::remove) context_.reserve.forget(request.oid);
   return false;
 }

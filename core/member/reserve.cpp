@@ -57,6 +57,13 @@ bool Reserve::fences(const peer::ObjectRequest& request) const {
          !SD_BUG(late_pull_completes);
 }
 
+bool Reserve::fences_removal(const peer::ObjectRequest& request) const {
+  const auto at = missing_.find(request.oid);
+  return request.asker != peer::Asker::collector && at != missing_.end() &&
+         at->second.generation == request.generation && request.previous <= at->second.version &&
+         !SD_BUG(late_removal_takes_marker);
+}
+
 std::vector<Vid> Reserve::vdis(std::size_t most) const {
   std::vector<Vid> vids;
   for (auto at = missing_.cbegin(); at != missing_.cend() && vids.size() < most; at = next_vdi(at))

@@ -95,6 +95,10 @@ void Server::start(NodeId from, Request&& request, bool copying) {
     context_.answer(from, context_.reply_to(request, Status::busy, std::nullopt));
     return;
   }
+  // The object has begun again since. If its copy is incomplete, the store would remove it at any version.
+  if (op == Op::collect && request.previous != Version{} && fences_.refuses(request.oid, request.previous.generation) &&
+      !SD_BUG(late_removal_takes_marker))
+    return context_.answer(from, context_.reply_to(request, Status::behind, std::nullopt));
   if (op == Op::collect && request.previous.round() > 0 && request.previous.log_index() == request.generation) {
     if (removed_.size() == max_removed) removed_.pop_front();
     removed_.emplace_back(request.oid, request.previous.generation);

@@ -3,7 +3,7 @@
 // - A first write of an object is looked into: its owner knows that nothing was ever there, so whatever an earlier
 //   generation left is void. Writes and queries that follow wait behind it.
 // - A write of a strip stays pending until its owner says that all members have it for good, or that it never happened.
-// - A query may open a new round of its generation: writes of earlier rounds are refused from then on.
+// - A query may open a new round of its generation: writes and removals of earlier rounds are refused from then on.
 // - So may a removal, in `previous`: a delayed first write would create the object again. Only recent removals are
 //   remembered, because garbage collection also finds such an object.
 #pragma once

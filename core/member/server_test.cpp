@@ -37,6 +37,39 @@ TEST(ReplicaFences, ADelayedFirstWriteDoesNotUndoARemoval) {
   });
 }
 
+// The removal of an earlier object arrives again, or that of a copy which a check has found to differ.
+TEST(ReplicaFences, ADelayedRemovalLeavesTheMarkerOfAnExclusion) {
+  for (const Version round : {Version{v1.generation, 0}, Version{}})
+    expect_only_bug_breaks(SimBug::late_removal_takes_marker, [&] {
+      Members m(1);
+      m.place();
+      EXPECT_TRUE(takes_first_write(m));
+      ObjectRequest exclusion = request_for(ObjectRequest::Op::exclude, v2);
+      exclusion.previous = v1;
+      EXPECT_EQ(m.ask(1, exclusion).status, Status::ok);
+      ObjectRequest removal = request_for(ObjectRequest::Op::collect, v1);
+      removal.previous = round;
+      m.ask(1, ObjectRequest(removal));
+      const bool is_kept = query(m).incomplete;
+      removal.previous = {Version::generation_of(epoch_index, 1), 0};
+      EXPECT_EQ(m.ask(1, removal).status, Status::ok);
+      EXPECT_FALSE(query(m).exists);
+      return is_kept;
+    });
+}
+
+TEST(ReplicaFences, ARemovalOfAnEarlierRoundIsRefused) {
+  expect_only_bug_breaks(SimBug::late_removal_takes_marker, [] {
+    Members m(1);
+    EXPECT_TRUE(takes_first_write(m));
+    m.ask(1, request_for(ObjectRequest::Op::query, {Version::generation_of(epoch_index, 1), 0}));
+    ObjectRequest removal = request_for(ObjectRequest::Op::collect, v1);
+    removal.previous = {v1.generation, 0};
+    m.ask(1, removal);
+    return query(m).exists;
+  });
+}
+
 TEST(ReplicaFences, AWriteOfASupersededOwnerIsRefused) {
   expect_only_bug_breaks(SimBug::ignore_generation, [] {
     Members m(1);

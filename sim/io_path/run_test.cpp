@@ -90,12 +90,12 @@ TEST(IoPathSeeds, CatchPlantedBugs) {
                               {SimBug::fua_unsynced, 7},
                               {SimBug::ignore_generation, 1},
                               {SimBug::repeat_writes, 9},
-                              {SimBug::never_write_through, 1},
+                              {SimBug::never_write_through, 12},
                               {SimBug::keep_trimmed, 4},
                               {SimBug::overwrite_current_copy, 1},
-                              {SimBug::pull_ignores_reserve, 1},
-                              {SimBug::exclusion_looks_interrupted, 1},
-                              {SimBug::read_deleted_snapshot, 1}};
+                              {SimBug::pull_ignores_reserve, 188},
+                              {SimBug::exclusion_looks_interrupted, 107},
+                              {SimBug::read_deleted_snapshot, 35}};
   for (const RecordedBug& bug : bugs)
     expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run(seed).outcome != Outcome::ok; });
 }
