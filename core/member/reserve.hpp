@@ -39,8 +39,8 @@ class Reserve {
   // True for a pull or write that the owner sent before it excluded this replica. Such a request would replace the
   // marker by a complete copy that lacks all later writes.
   bool fences(const peer::ObjectRequest& request) const;
-  // Likewise for a removal, which would leave a replica that seems to know that nothing was written. The store's test of
-  // the version does not protect an incomplete copy. Only the removal of the whole object, in a later round, passes.
+  // Likewise for a removal, which would leave a replica that seems to know that nothing was written. The store removes
+  // an incomplete copy at any version. Only the removal of the whole object, in a later round, passes.
   bool fences_removal(const peer::ObjectRequest& request) const;
   std::size_t missing() const { return missing_.size(); }
   // Whether some of them count as clean, so that no recovery would copy them.
