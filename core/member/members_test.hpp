@@ -74,6 +74,7 @@ class Members {
   void set_rate(std::uint64_t rate) { state_.recovery_rates = {rate, rate}; }
   void keep_free(NodeId id, std::uint64_t bytes) { members_.at(id)->replica->keep_free(bytes); }
   void set_level(Level level) { state_.level = level; }
+  void admit_owner() { state_.members[owner].up = true; }  // from ranges_level on, its requests need that
   void set_size(std::uint64_t size) { state_.vdis.at(1).size = size; }
   void begin_generation() { ++state_.vdis.at(1).owner_index; }
   // Puts all members on the ring, each with a copy of the object. Their order there.

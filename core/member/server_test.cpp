@@ -43,6 +43,7 @@ TEST(ReplicaFences, ADelayedRemovalLeavesTheMarkerOfAnExclusion) {
     expect_only_bug_breaks(SimBug::late_removal_takes_marker, [&] {
       Members m(1);
       m.set_level(newest_level);
+      m.admit_owner();
       m.place();
       EXPECT_TRUE(takes_first_write(m));
       ObjectRequest exclusion = request_for(ObjectRequest::Op::exclude, v2);

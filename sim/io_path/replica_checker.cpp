@@ -125,6 +125,16 @@ void ReplicaChecker::on_sent(const Host& from, const Packet& packet) {
     note_flush(from, surveys_[{packet.to, reply->id}]);
 }
 
+// What a lost drive held is recovered then, or was named by no index. A later epoch does not renew the promise.
+void ReplicaChecker::on_committed(const cluster::CommandBody& command) {
+  const auto* mark = command.get_if<cluster::MarkRangesClean>();
+  if (!mark) return;
+  for (const NodeId id : lack_drives_)
+    for (auto& [oid, copy] : copies_[id])
+      if (std::ranges::any_of(mark->ranges, [&](ObjectRange range) { return range.contains(oid); }))
+        copy = {{}, {}, 0, arrivals_, copy.replacing};
+}
+
 void ReplicaChecker::on_stopped(const Host& at, bool power) {
   fences_.erase(at.id);
   pulls_.erase(at.id);

@@ -38,6 +38,7 @@ class ReplicaChecker final : public Observer {
   void on_arrived(const Host& at, const Arrival& arrival) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_sent(const Host& from, const Packet& packet) override;
+  void on_committed(const cluster::CommandBody& command) override;
   void on_stopped(const Host& at, bool power) override;
   void check_fences(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply);
   void check_query(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply);
