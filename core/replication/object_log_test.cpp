@@ -36,21 +36,28 @@ class ObjectLogTest : public ::testing::Test, private OpOwner {
     return object;
   }
 
+  Object& object_with_two_copies(std::uint32_t index) {
+    Object& object = ready_object(index);
+    object.acting = {1, 2};
+    object.version = {Version::generation_of(context.generation, 0), 1};
+    return object;
+  }
+  std::uint64_t enqueue_block(Object& object, Op::Kind kind, std::uint32_t offset = 0) {
+    Op op;
+    op.kind = kind;
+    op.offset = offset;
+    op.length = limits::block_size;
+    const std::uint64_t id = context.ops.insert(std::move(op));
+    log.enqueue(object, id);
+    return id;
+  }
+
   // A read of the first block is sent, then a write at `offset`, which reaches the member first.
   bool read_that_is_overtaken_ends(std::uint32_t index, std::uint32_t offset) {
     Object& object = ready_object(index);
     object.version = {Version::generation_of(context.generation, 0), 1};
-    const auto begin = [&](Op::Kind kind, std::uint32_t at) {
-      Op op;
-      op.kind = kind;
-      op.offset = at;
-      op.length = limits::block_size;
-      const std::uint64_t id = context.ops.insert(std::move(op));
-      log.enqueue(object, id);
-      return id;
-    };
-    const std::uint64_t read = begin(Op::Kind::read, 0);
-    begin(Op::Kind::write, offset);
+    const std::uint64_t read = enqueue_block(object, Op::Kind::read);
+    enqueue_block(object, Op::Kind::write, offset);
     peer::ObjectReply reply;
     reply.version = object.version;
     reply.payload.push_back(pool.zeros(limits::block_size));
@@ -136,13 +143,7 @@ TEST_F(ObjectLogTest, AReadThatMayShowAWriteUnderWayWaitsForIt) {
 TEST_F(ObjectLogTest, AReadThatFailsAtOneReplicaReturnsToOneThatWasLate) {
   std::uint32_t index = 0;
   expect_only_bug_breaks(SimBug::late_replica_has_failed, [&] {
-    Object& object = ready_object(index++);
-    object.acting = {1, 2};
-    object.version = {Version::generation_of(context.generation, 0), 1};
-    Op op;
-    op.kind = Op::Kind::read;
-    op.length = limits::block_size;
-    log.enqueue(object, context.ops.insert(std::move(op)));
+    enqueue_block(object_with_two_copies(index++), Op::Kind::read);
     const NodeId late = requests.back().first;
     log.reads().retry(requests.back().second.id);
     const auto [failing, request] = requests.back();
@@ -157,19 +158,9 @@ TEST_F(ObjectLogTest, AReadThatFailsAtOneReplicaReturnsToOneThatWasLate) {
 TEST_F(ObjectLogTest, AReadThatARefusedWriteStartsWaitsForPeering) {
   std::uint32_t index = 0;
   expect_only_bug_breaks(SimBug::read_after_refusal, [&] {
-    Object& object = ready_object(index++);
-    object.acting = {1, 2};
-    object.version = {Version::generation_of(context.generation, 0), 1};
-    const auto begin = [&](Op::Kind kind) {
-      Op op;
-      op.kind = kind;
-      op.length = limits::block_size;
-      log.enqueue(object, context.ops.insert(std::move(op)));
-    };
-    begin(Op::Kind::write);
-    const std::uint64_t write = requests.back().second.id;
-    requests.clear();
-    on_next_finish = [&] { begin(Op::Kind::read); };
+    Object& object = object_with_two_copies(index++);
+    const std::uint64_t write = enqueue_block(object, Op::Kind::write);
+    on_next_finish = [&] { enqueue_block(object, Op::Kind::read); };
     peer::ObjectReply reply;
     reply.status = Status::no_space;
     log.on_reply(write, *context.ops.find(write), 2, std::move(reply));
