@@ -171,6 +171,7 @@ operations_before_cold_start_2() {
 }
 operations_before_replace_a_node_1() {
   crash_daemon 10.0.0.3
+  wait_until 60 "the dead node to count as down" json_holds 'any(.address == "10.0.0.3:7000" and (.up | not))' node list
   start_remote 10.0.0.5
   wait_until 60 "the new node to join" json_holds 'any(.address == "10.0.0.5:7000" and .up)' node list
 }
