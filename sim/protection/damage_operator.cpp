@@ -1,6 +1,7 @@
 #include "sim/protection/damage_operator.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "core/api/bound_name.hpp"
@@ -9,7 +10,9 @@
 namespace sd::sim::protection {
 
 std::string DamageOperator::poll() {
+  constexpr std::size_t most_reads = 64;  // each takes one of a node's connections
   std::string what;
+  std::multimap<Time, std::tuple<std::size_t, Vid, std::uint32_t>> due;  // by their last read
   for (std::size_t side = 0; side < sites_.size(); ++side) {
     Cluster& site = *sites_[side];
     if (!context_.plan.damage || !site.mirror()) continue;
@@ -18,18 +21,25 @@ std::string DamageOperator::poll() {
     for (const auto& [name, vid] : site.state().live_disks()) {
       if (name.starts_with('.')) continue;
       for (const std::uint32_t block : site.losses.blocks_of(vid)) {
-        read(side, *site.state().find(vid), block);
-        if (!probe_of(side, name, block).readable)
+        const Probe& probe = probe_of(side, name, block);
+        if (!probe.in_flight) due.emplace(probe.began, std::tuple{side, vid, block});
+        if (!probe.readable)
           what = "block " + std::to_string(block) + " of " + site.name + "/" + name + " stays damaged";
       }
     }
+  }
+  auto in_flight = static_cast<std::size_t>(std::ranges::count(std::views::values(probes_), true, &Probe::in_flight));
+  for (auto next = due.begin(); next != due.end() && in_flight < most_reads; ++next, ++in_flight) {
+    const auto [side, vid, block] = next->second;
+    read(side, *sites_[side]->state().find(vid), block);
   }
   return what;
 }
 
 void DamageOperator::read(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block) {
   Probe& probe = probe_of(side, vdi.name, block);
-  if (std::exchange(probe.in_flight, true)) return;
+  probe.in_flight = true;
+  probe.began = context_.now;
   const client::VdiRead request{client::bound_name(vdi.name, vdi.known_as), std::uint64_t{block} * limits::block_size,
                                 limits::block_size};
   sites_[side]->call(request, [=, this, &probe, identity = vdi.known_as, began = context_.now](const Reply& reply) {

@@ -22,6 +22,7 @@ class DamageOperator {
   struct Probe {
     bool in_flight = false, readable = false, lost = false;
     bool trimmed = false;  // or at least tried
+    Time began = 0;        // the last read
   };
   Probe& probe_of(std::size_t side, const std::string& vdi, std::uint32_t block) { return probes_[{side, vdi, block}]; }
   void read(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block);
