@@ -53,7 +53,10 @@ void expect_node_ports_open(const Endpoint& node) {
     if (!runtime::accepts_connections(port, port_checks::timeout_ms))
       throw CommandError(
           exit_code::failed,
-          fmt::format("cannot connect to {}; open that port in the firewall. Nothing was changed", to_string(port)));
+          fmt::format(
+              "cannot connect to {}; if that node runs, open that port in the firewall. If it has just failed, try "
+              "again when `dog node list` shows it as down. Nothing was changed",
+              to_string(port)));
 }
 
 void expect_own_ports_open(const Endpoint& own, const std::function<void()>& ask_to_connect) {
