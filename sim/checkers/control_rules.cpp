@@ -1,6 +1,7 @@
 #include "sim/checkers/control_rules.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/compat/commands.hpp"
 #include "core/raft/raft.hpp"
@@ -24,6 +25,12 @@ std::string check_leader(const NodeMachine& leader, std::uint64_t committed) {
   const raft::Raft& log = *NodeInvariants::log_of(*leader.node());
   const bool has_committed = log.term_at(log.commit_index()) == log.term();
   if (log.commit_index() > committed && !has_committed) return leader.name() + " commits an entry of an earlier term";
+  if (log.commit_index() > committed && log.config_index() <= log.commit_index()) {
+    const auto& voters = log.config().voters;
+    const auto holders = std::ranges::count_if(voters, [&](NodeId id) { return log.match(id) >= log.commit_index(); });
+    if (std::cmp_less_equal(2 * holders, voters.size()))
+      return leader.name() + " commits an entry that no majority of the voters holds";
+  }
   if (log.config_index() <= log.commit_index() || log.term_at(log.config_index()) != log.term()) return "";
   bool is_early = !has_committed;
   for (std::uint64_t index = log.commit_index() + 1; index < log.config_index(); ++index)

@@ -11,8 +11,8 @@ namespace sd::sim {
 
 class NodeMachine;
 
-// A leader commits only up to an entry of its own term, and changes the voters one committed step at a time.
-// `committed` is its commit index at an earlier time of the same leadership.
+// A leader commits only up to an entry of its own term that a majority of the voters holds, and changes the voters one
+// committed step at a time. `committed` is its commit index at an earlier time of the same leadership.
 std::string check_leader(const NodeMachine& leader, std::uint64_t committed);
 
 // The leader's entries after `appended` admit only processes that hold a log of their own, since a member can be

@@ -85,6 +85,7 @@ constexpr std::string_view themes[] = {
     "deletions clones flattens trims whole_trims jams lags all_power",
     "whole_trims repeats jams cuts power cleanup small_limits",
     "damage drives coded kills checks repeats",
+    "damage drives coded checks trims snapshots",
     "lost_drives drives kills power cuts jams",
     "handovers locks hangups cache lags cuts repeats jams",
 };
