@@ -55,7 +55,8 @@ void DamageOperator::read(std::size_t side, const cluster::Vdi& vdi, std::uint32
                 .sealed = context_.now};
     if (probe.readable && block < region_blocks)
       history_.on_read(image.name, image, block * block_cells, data_of(reply)->bytes);
-    if (!probe.lost || now->read_only || !site.losses.excuses(now->vid, image, block)) return;
+    const bool lost = probe.lost || has_lost(side, now->name, block);
+    if (!lost || now->read_only || !site.losses.excuses(now->vid, image, block)) return;
     if (!has_member(*site.mirror(), now->name) ||
         (is_beyond_repair(side, *now, block) && site.has_finding("MIRROR_DAMAGED")))
       give_up(side, *now, block);
