@@ -55,7 +55,10 @@ void Faults::strike(const Aim& aim) {
   const Fault& fault = context_.pick(faults_);
   Host& at = cluster_.host(aim.node);
   if (!at.alive()) return;
-  if (cluster_.is_whole()) std::erase_if(hurt_, [&](NodeId id) { return !cluster_.host(id).member.may_lack_copies(); });
+  const auto has_recovered = [&](NodeId id) {
+    return !cluster_.host(id).member.may_lack_copies() && interrupted_[id].empty();
+  };
+  if (cluster_.is_whole()) std::erase_if(hurt_, has_recovered);
   if (fault.hurts && context_.plan.strict && at.stores() && !hurt_.contains(at.id) && hurt_.size() >= spare_) return;
   if (!fault.strike(at)) return;
   context_.trace("fault", [&] { return fault.name + (" at " + at.name()) + ", after " + aim.event; });
@@ -166,6 +169,16 @@ void Faults::on_sent(const Host&, const Packet& packet) {
   const bool may_stop = context_.plan.kills || context_.plan.power || context_.plan.all_power;
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (request && may_stop && request->op == ObjectOp::pull) copies_differ_until_ = context_.now + seconds(7);
+}
+
+// A copy that fails for lack of space stays incomplete, also in a clean epoch.
+void Faults::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const peer::ObjectRequest& request = arrival.request;
+  if (request.op != ObjectOp::pull && request.op != ObjectOp::collect && request.op != ObjectOp::remove) return;
+  if (reply.status == Status::ok)
+    interrupted_[at.id].erase(request.oid);
+  else if (reply.incomplete)
+    interrupted_[at.id].insert(request.oid);
 }
 
 // Only while all other members have everything. A stop that interrupts a copy would be a second loss.

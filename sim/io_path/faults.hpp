@@ -31,6 +31,7 @@ class Faults final : public Observer {
 
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
   void on_sent(const Host& from, const Packet& packet) override;
+  void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_committed(const cluster::CommandBody& command) override;
   void strike(const Aim& aim);
   Time duration();
@@ -56,9 +57,10 @@ class Faults final : public Observer {
   std::uint32_t left_ = 0, rarity_ = 1;  // of this episode
   std::optional<Aim> aim_;
   Exposure exposure_;
-  Time copies_differ_until_ = 0;  // see lose_drive
-  std::set<NodeId> hurt_;         // members that may lack something, or not have it durably
-  std::size_t spare_;             // the least of any VDI so far
+  Time copies_differ_until_ = 0;                 // see lose_drive
+  std::set<NodeId> hurt_;                        // members that may lack something, or not have it durably
+  std::map<NodeId, std::set<Oid>> interrupted_;  // copies that a failed pull has left incomplete
+  std::size_t spare_;                            // the least of any VDI so far
 };
 
 }  // namespace sd::sim::io_path
