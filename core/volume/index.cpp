@@ -268,13 +268,7 @@ void Index::write_to_index(std::uint32_t index, const ObjectMap::Object& object,
   footprint_.write(index, context_.ops.insert(std::move(op)));
 }
 
-// An object whose entry is doubted may hide more of the ancestors than the entry says, so it only seems unused.
-void Index::drop(std::uint32_t index, std::uint64_t io) {
-  const Drop unused{Drop::Of::unused, io, {}};
-  if (has_own(index) && map_.object(index).doubted && !SD_BUG(drop_doubted_object))
-    return end_drop(index, unused, Status::busy);
-  begin_drop(index, unused);
-}
+void Index::drop(std::uint32_t index, std::uint64_t io) { begin_drop(index, {Drop::Of::unused, io, {}}); }
 
 void Index::remove(std::uint32_t index) {
   begin_drop(index, {Drop::Of::empty, 0, ObjectMap::tombstone_of(context_.vid)});

@@ -1,5 +1,6 @@
 // An owner's index entries that are wrong, or whose write fails.
 #include "core/base/planted_bug_test.hpp"
+#include "core/volume/layer.hpp"
 #include "core/volume/sparse_disk_test.hpp"
 
 namespace sd::index_test {
@@ -11,6 +12,17 @@ TEST(IndexEntries, OneThatNamesAnotherVdiIsDamage) {
     SparseDisk disk;
     disk.set_entry(0, {disk.vid() + 1});
     return disk.ask(IoRequest::Kind::map, 0, 1) == Status::damaged;
+  });
+}
+
+// A deleted snapshot drops what seems to cover nothing, and by then a returned index may have ended the doubt.
+TEST(IndexEntries, ADoubtedOneMayCoverTheWholeObject) {
+  expect_only_bug_breaks(SimBug::drop_doubted_object, [] {
+    SparseDisk disk(disasters_level);
+    disk.set_entry(1, {.owner = disk.vid(), .missing = ~Pieces{0}, .doubted = true});
+    EXPECT_EQ(disk.ask(IoRequest::Kind::layers, limits::object_size, 1), Status::ok);
+    const std::vector<Layer> layers = Layer::decode(disk.last_payload());
+    return layers.size() == 1 && layers.front().covered().all();
   });
 }
 

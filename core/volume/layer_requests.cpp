@@ -134,6 +134,8 @@ void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
     const LossNote* note = losses_.note_or_wait(index, id);
     if (!note) return;
     layer.held = durable ? layer.held & ~note->fillable : layer.held | note->older;
+    // The index may have lost a trim, and can get it back at any time after this reply.
+    if (!durable && index_.entry(index).doubted && !SD_BUG(drop_doubted_object)) layer.present = ~Pieces{0};
   }
   context_.finish(id, Status::ok, layer.encode(context_.pool));
 }

@@ -62,8 +62,11 @@ class SparseDisk {
     volume_->submit(now_, number_, std::move(request), out_);
     answer_all();
     const auto done = std::exchange(out_.done, {});
-    return done.empty() ? std::nullopt : std::optional(done.back().status);
+    if (done.empty()) return std::nullopt;
+    last_payload_ = done.back().payload;
+    return done.back().status;
   }
+  const Payload& last_payload() const { return last_payload_; }  // of the reply to `ask`
   void write(std::uint64_t offset) { ASSERT_EQ(ask(IoRequest::Kind::write, offset, limits::block_size), Status::ok); }
 
   // As peering leaves one of which it finds nothing while a member is away.
@@ -167,6 +170,7 @@ class SparseDisk {
   VolumeEffects out_;
   std::map<std::pair<NodeId, Oid>, Copy> stored_;
   std::uint64_t number_ = 0;
+  Payload last_payload_;
 };
 
 }  // namespace sd::sparse_disk_test
