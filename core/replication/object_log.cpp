@@ -184,8 +184,8 @@ void ObjectLog::pump_ready(Object& object) {
     if (op.kind == Op::Kind::read) {
       if (!context_.serving && !SD_BUG(serve_without_lease)) return;
       if (overlaps_write(object, op) && !SD_BUG(read_past_write)) return;
-      const bool empty =
-          (object.redundancy.coded() ? writes_.acknowledged_version(object) : object.version) == Version{};
+      // A replica that the first write has yet to reach would reply that it lacks the object, which starts a peering.
+      const bool empty = writes_.acknowledged_version(object) == Version{};
       if (!empty && conflicts(object, op)) return;
       object.waiting.pop_front();
       if (empty)

@@ -140,6 +140,15 @@ TEST_F(ObjectLogTest, AReadThatMayShowAWriteUnderWayWaitsForIt) {
 #endif
 }
 
+// The peering after a reply of "not found" would fence that write, and send it and the read again without a pause.
+TEST_F(ObjectLogTest, AReadBesideTheFirstWriteAsksNoReplica) {
+  Object& object = ready_object();
+  enqueue_block(object, Op::Kind::write, limits::block_size);
+  ASSERT_EQ(requests.size(), 1u);
+  EXPECT_EQ(context.ops.find(enqueue_block(object, Op::Kind::read)), nullptr);
+  EXPECT_EQ(requests.size(), 1u);
+}
+
 TEST_F(ObjectLogTest, AReadThatFailsAtOneReplicaReturnsToOneThatWasLate) {
   std::uint32_t index = 0;
   expect_only_bug_breaks(SimBug::late_replica_has_failed, [&] {
