@@ -74,13 +74,15 @@ bool DamageOperator::has_lost(std::size_t side, const std::string& vdi, std::uin
 }
 
 // The secondary supplies only blocks that the VDI or cut inherits from the base. A rollback past the base, a
-// conversion and a flattening end that relation. After a split brain, the secondary may have given up its copy.
+// conversion and a flattening end that relation. After a split brain, the secondary may have given up its copy or
+// its base.
 bool DamageOperator::is_beyond_repair(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block) {
   const Cluster& site = *sites_[side];
   const cluster::Vdi* base = snapshot_in_cut(site.state(), vdi.name, site.mirror()->current);
   const cluster::Vdi* ancestor = &vdi;
   while (ancestor && ancestor != base) ancestor = site.state().find(ancestor->parent);
-  return !ancestor || !sites_[1 - side]->state().find(vdi.name) ||
+  const Cluster& peer = *sites_[1 - side];
+  return !ancestor || !peer.mirror() || !snapshot_in_cut(peer.state(), vdi.name, peer.mirror()->current) ||
          site.losses.is_newer_than(vdi.vid, base->vid, block) || has_lost(1 - side, vdi.name, block);
 }
 
