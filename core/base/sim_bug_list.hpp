@@ -437,6 +437,7 @@
   X(answer_deleted_heir, "a deleted snapshot serves a deleted child whose owner does not know that yet")              \
   X(read_needs_marker, "a read fails if a replica without a copy has no room for its marker")                         \
   X(forget_oldest_start, "an old image passes for the current drive once it has been refused often enough")           \
+  X(stray_strip_is_awaited, "an object of which a rebuilt index names a leftover strip waits for ever")               \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

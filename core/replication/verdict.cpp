@@ -237,10 +237,22 @@ bool has_lost_nothing(const Question& q, const Answer& answer) {
          });
 }
 
+// No drive is awaited that could hold more. A node that has missed the removal of an object keeps its strip, and an
+// index that was rebuilt after a loss then names the object again.
+bool has_only_stray_strips(const Question& q) {
+  const auto awaits_drive = [&](const Answer& answer) {
+    return std::ranges::any_of(q.periods, [&](const Period& period) {
+      return answer.is_blind(period) && contains(period.acting, answer.from) && !is_accepted(period, answer);
+    });
+  };
+  return q.declared_at != 0 && q.redundancy.coded() && std::ranges::none_of(q.answers, awaits_drive) &&
+         !SD_BUG(stray_strip_is_awaited);
+}
+
 // The object cannot be made of what has answered. A few strips are as lost as none, but only if an operator has given
 // up the others, and everybody else who may hold one has answered.
 Verdict too_few_left(const Question& q) {
-  bool given_up = false;
+  bool given_up = has_only_stray_strips(q);
   for (const Period& period : q.periods) {
     given_up = given_up || too_many_given_up(period, q);
     for (const NodeId member : period.acting)
