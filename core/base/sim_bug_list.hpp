@@ -184,7 +184,7 @@
   X(trust_taken_back_drive, "a drive that was taken back counts as current before its copies are compared")           \
   X(trimmed_copy_fills, "a node that missed a trim brings the object back, and that ends the loss")                   \
   X(guessed_object_is_lost, "a rebuilt index names an object on a guess, which then counts as lost")                  \
-  X(outdated_strip_is_awaited, "an object waits for a replica whose lost writes an operator has accepted")            \
+  X(outdated_strip_is_awaited, "after a declared loss, an object waits for strips that no node can have")             \
   X(absent_node_vouches, "a lost node that rejoins is a witness, although the others could have served without it")   \
   X(salvage_skips_remains, "a salvage ignores the remains that the drive holds of an earlier loss")                   \
   X(excluded_copy_is_lost, "after a loss, recovery overwrites the blocks that an excluded replica has kept")          \
@@ -437,7 +437,6 @@
   X(answer_deleted_heir, "a deleted snapshot serves a deleted child whose owner does not know that yet")              \
   X(read_needs_marker, "a read fails if a replica without a copy has no room for its marker")                         \
   X(forget_oldest_start, "an old image passes for the current drive once it has been refused often enough")           \
-  X(stray_strip_is_awaited, "an object of which a rebuilt index names a leftover strip waits for ever")               \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

@@ -166,7 +166,7 @@ TEST(Verdict, PlantedBugsAreNoticed) {
   EXPECT_NE(says(SimBug::outdated_strip_is_awaited, gone_back), says(SimBug::count, gone_back));
   const std::vector<std::string> stray = {
       "code 2:1", "periods 10: a b c ; 20: a b c", "accepted 20", "a strip 1 5.0/9", "b nothing", "c nothing", "judge"};
-  EXPECT_NE(says(SimBug::stray_strip_is_awaited, stray), says(SimBug::count, stray));
+  EXPECT_NE(says(SimBug::outdated_strip_is_awaited, stray), says(SimBug::count, stray));
 }
 #endif
 

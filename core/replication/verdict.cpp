@@ -94,26 +94,17 @@ bool never_acknowledged(const Question& q, Version version) {
   return lacking;
 }
 
-// The replica has lost writes, which an operator accepts, and is left with an outdated strip.
-bool has_gone_back(const Period& period, const Question& q, const Answer& answer) {
-  return q.declared_at != 0 && period.forced && !answer.incomplete && answer.is_blind(period) &&
-         !SD_BUG(outdated_strip_is_awaited) && std::ranges::any_of(q.answers, [&](const Answer& other) {
-           return !other.incomplete && other.version > answer.version;
-         });
-}
-
 // Too few are left for the object to be made of what they held.
 bool too_many_given_up(const Period& period, const Question& q) {
   const auto is_lost = [&](const Answer& answer) {
     const bool is_gone = answer.declared_lost ? answer.is_blind(period) : period.forced && answer.ruined;
-    return (is_gone || has_gone_back(period, q, answer)) && contains(period.acting, answer.from);
+    return is_gone && contains(period.acting, answer.from);
   };
   if (over_before_the_disk(q, period)) return false;
   if (period.given_up.empty() && std::ranges::none_of(q.answers, is_lost)) return false;
   std::size_t left = period.acting.size() - period.given_up.size();
   for (const Answer& answer : q.answers)
-    if ((may_be_excluded(answer) || has_gone_back(period, q, answer)) && contains(period.acting, answer.from) &&
-        !contains(period.given_up, answer.from))
+    if (may_be_excluded(answer) && contains(period.acting, answer.from) && !contains(period.given_up, answer.from))
       --left;
   return left < q.redundancy.data;
 }
@@ -237,22 +228,22 @@ bool has_lost_nothing(const Question& q, const Answer& answer) {
          });
 }
 
-// No drive is awaited that could hold more. A node that has missed the removal of an object keeps its strip, and an
-// index that was rebuilt after a loss then names the object again.
-bool has_only_stray_strips(const Question& q) {
+// No drive is awaited that could hold more. Strips may be outdated by lost writes that an operator has accepted. Or a
+// node has missed the removal of the object, and an index that was rebuilt after a loss names it again.
+bool awaits_no_more_strips(const Question& q) {
   const auto awaits_drive = [&](const Answer& answer) {
     return std::ranges::any_of(q.periods, [&](const Period& period) {
       return answer.is_blind(period) && contains(period.acting, answer.from) && !is_accepted(period, answer);
     });
   };
   return q.declared_at != 0 && q.redundancy.coded() && std::ranges::none_of(q.answers, awaits_drive) &&
-         !SD_BUG(stray_strip_is_awaited);
+         !SD_BUG(outdated_strip_is_awaited);
 }
 
 // The object cannot be made of what has answered. A few strips are as lost as none, but only if an operator has given
 // up the others, and everybody else who may hold one has answered.
 Verdict too_few_left(const Question& q) {
-  bool given_up = has_only_stray_strips(q);
+  bool given_up = awaits_no_more_strips(q);
   for (const Period& period : q.periods) {
     given_up = given_up || too_many_given_up(period, q);
     for (const NodeId member : period.acting)
