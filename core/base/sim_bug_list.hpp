@@ -437,6 +437,8 @@
   X(answer_deleted_heir, "a deleted snapshot serves a deleted child whose owner does not know that yet")              \
   X(read_needs_marker, "a read fails if a replica without a copy has no room for its marker")                         \
   X(forget_oldest_start, "an old image passes for the current drive once it has been refused often enough")           \
+  X(index_outlives_owner, "an owner that catches up keeps its index, although another node had the VDI in between")   \
+  X(marker_hides_returned_copy, "a copy that could fill a loss takes the place of a marker, and is overwritten")      \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

@@ -26,6 +26,26 @@ TEST(IndexEntries, ADoubtedOneMayCoverTheWholeObject) {
   });
 }
 
+TEST(IndexEntries, ThoseOfAnOwnerInBetweenAreRead) {
+  expect_only_bug_breaks(SimBug::index_outlives_owner, [] {
+    SparseDisk disk(newest_level);
+    const auto hand_over = [&](NodeId to) {
+      return cluster::HandOver{disk.vid(), disk.state().find("a")->known_as, disk.state().generation(disk.vid()), to};
+    };
+    const auto has_object = [&] {
+      EXPECT_EQ(disk.ask(IoRequest::Kind::map, 0, 1), Status::ok);
+      return disk.last_payload().front().data()[0] != std::byte{0};
+    };
+    const NodeId self = disk.state().find("a")->owner;
+    EXPECT_FALSE(has_object());
+    disk.apply_unseen(hand_over(self % 3 + 1));
+    disk.set_entry(0, {disk.vid()});
+    disk.apply(hand_over(self));
+    if (disk.ask(IoRequest::Kind::map, 0, 1) == Status::stale) disk.restart();  // as its gateway does
+    return has_object();
+  });
+}
+
 // A write needs a piece that its object lacks, and the replicas have no space for the new entry. Returns whether the
 // VDI reports pending cleanup: without that, its node would say that no stored object lacks an entry.
 bool has_cleanup_after_a_failed_entry(Time wait) {

@@ -29,8 +29,10 @@ class SparseDisk {
     volume_.emplace(now_, self, vid_, pool_, state_, placement_, limits_);
     volume_->set_serving(now_, true, out_);
   }
+  // The volume sees it together with the next command, as on a node that lags behind the log.
+  void apply_unseen(cluster::CommandBody body) { state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)}); }
   void apply(cluster::CommandBody body) {
-    state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)});
+    apply_unseen(std::move(body));
     placement_.follow(state_);
     if (volume_) volume_->on_state(now_, out_);
   }

@@ -61,7 +61,9 @@ void Volume::on_state(Time now, VolumeEffects& out) {
       cached_.forget();
       shared_reads_.on_ancestors_revised();
     });
-  const bool broken = vdi->owner_since > context_.generation || !context_.is_up(context_.self);
+  // Likewise it may own the VDI again, without having seen another owner write to it.
+  const bool regained = vdi->owner_since > context_.generation;
+  const bool broken = regained || !context_.is_up(context_.self);
   if (broken) objects_.on_break();
   if (context_.unflushed.carries_any() && state.level >= ranges_level &&
       context_.history().front().record.log_index > context_.unflushed.carried_through())
@@ -74,8 +76,8 @@ void Volume::on_state(Time now, VolumeEffects& out) {
     if (generation == context_.generation) {
       if (floor_lowered) objects_.on_serving();
     } else if (power_.on_generation() || std::max(state.forced_at, state.declared_at) > context_.generation ||
-               has_alarm(*vdi)) {
-      give_up();  // the stored index may be older than the one in memory
+               has_alarm(*vdi) || (regained && !SD_BUG(index_outlives_owner))) {
+      give_up();  // the stored index may differ from the one in memory
     } else {
       begin_generation(generation, std::exchange(at_ranges_level_, state.level >= ranges_level) && !broken &&
                                        state.member(context_.self)->changed_at <= context_.generation);
