@@ -48,9 +48,12 @@ bool Move::on_store(Time now, StoreDone&& done, StoreEffects& out) {
   if (step_ == Step::copy) return copy_->on_store(now, std::move(done), out) && on_copied(now, out);
   if (step_ == Step::set_aside) {
     if (!set_aside_->on_store(now, std::move(done), out)) return false;
-    // Without space, an outranked copy can keep its blocks in place of a bare marker.
+    // Without space, an outranked copy can keep its blocks in place of a bare marker. But the marker's version may be
+    // later than a recorded loss, and peering would then not ask for those blocks.
     const Status status = set_aside_->status();
-    const bool is_kept = status == Status::ok || (status == Status::no_space && there_.info.allocated_blocks == 0);
+    const bool replaces_marker =
+        there_.info.allocated_blocks == 0 && (!remains_.may_fill_loss || SD_BUG(marker_hides_returned_copy));
+    const bool is_kept = status == Status::ok || (status == Status::no_space && replaces_marker);
     if (!set_aside_->removes() && is_kept) return on_outranked(now, out);
     complete_ = complete_ && !from_->holds(oid_);  // the next attempt sees to what is left
     return true;
@@ -107,7 +110,7 @@ bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
     return false;
   }
   if (other_ != key() && can_move(there_)) return turn_around(now, out);
-  const NodeTag holder = holder_.value_or(no_node);
+  const NodeTag holder = remains_.holder.value_or(no_node);
   if (LossNote note = LossNote::decode(there_.note); is_wanted(oid_, note, holder, here))
     return set_aside(now, {oid_, std::move(note), holder, {}, true}, out);
   if (outranks(there_, here)) {
@@ -152,7 +155,7 @@ std::optional<SetAside::Order> Move::order_to_keep(const StoreDone& here, std::u
   LossNote note;
   note.fillable.set();
   note.since = since;
-  if (!holder_ || oid_.is_remains() || !is_wanted(oid_, note, no_node, here)) return {};
+  if (!remains_.holder || oid_.is_remains() || !is_wanted(oid_, note, no_node, here)) return {};
   return SetAside::Order{oid_, std::move(note)};
 }
 

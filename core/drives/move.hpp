@@ -24,19 +24,25 @@
 
 namespace sd::disks {
 
+// How a move keeps an older copy.
+struct RemainsRules {
+  std::optional<NodeTag> holder;  // see RemainsNote; nothing below disasters_level, which has no remains
+  bool may_fill_loss = false;     // the log may record the object as lost
+};
+
 class Move {
  public:
   using OnDamage = ObjectCopy::OnDamage;
   // Both stores outlive this, unless `abort` is called.
   Move(Oid oid, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool, OnDamage on_damage,
-       std::optional<NodeTag> holder = {})
+       RemainsRules remains = {})
       : oid_(oid),
         from_(&from),
         to_(&to),
         ticket_(ticket),
         pool_(pool),
         on_damage_(on_damage),
-        holder_(holder),
+        remains_(remains),
         strips_(from.strips(oid)) {}
 
   Oid oid() const { return oid_; }
@@ -85,7 +91,7 @@ class Move {
   std::uint64_t ticket_;
   BufferPool& pool_;
   OnDamage on_damage_;
-  std::optional<NodeTag> holder_;     // see RemainsNote; nothing below disasters_level, which has no remains
+  RemainsRules remains_;
   std::vector<std::uint8_t> strips_;  // left to move; the last is under way
   std::size_t surveyed_ = 0;
   Step step_ = Step::look_there;

@@ -68,7 +68,7 @@ std::optional<Oid> Mover::next_to_move(const std::function<bool(Oid)>& may_move)
   return {};
 }
 
-void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, std::optional<NodeTag> holder) {
+void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, RemainsRules remains) {
   const std::vector<const Disk*> places = disks_.holders(oid);
   SD_ASSERT(!places.empty() && !move_, "what is moved is there, and nothing else is moved");
   const bool back = places.size() > 1 && doubles_[oid];
@@ -78,7 +78,7 @@ void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, std
   const auto repairs = repairs_.find(oid);
   const bool carries = repairs != repairs_.end() && repairs->second >= repairs_in_place;
   move_.emplace(oid, *from->store, *to->store, ticket, pool_,
-                carries ? Move::OnDamage::carry_checksums : Move::OnDamage::stay, holder);
+                carries ? Move::OnDamage::carry_checksums : Move::OnDamage::stay, remains);
   move_->start(now, out);
 }
 

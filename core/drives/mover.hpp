@@ -19,7 +19,7 @@ class Mover {
   // One that is not where it should be, and that `may_move`. It looks at so many objects only, and goes on the next
   // time.
   std::optional<Oid> next_to_move(const std::function<bool(Oid)>& may_move);
-  void move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, std::optional<NodeTag> holder = {});
+  void move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out, RemainsRules remains = {});
   // The answer to the call of that ticket. True: the move has ended.
   bool on_moving(Time now, StoreDone&& done, StoreEffects& out);
   bool moving() const { return move_.has_value(); }

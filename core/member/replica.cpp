@@ -5,6 +5,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/cluster/loss_record.hpp"
 #include "core/member/exclusion.hpp"
 #include "core/member/keep_remains.hpp"
 #include "core/member/lister.hpp"
@@ -243,10 +244,14 @@ void Replica::move_next() {
   const bool knows_level = member_ || context_.state.level >= disasters_level;
   const auto next = context_.store.mover().next_to_move(
       [&](Oid oid) { return !uses(oid) && (knows_level || !context_.store.holds_back(oid)); });
-  if (next)
-    context_.store.mover().move(
-        context_.now, *next, context_.jobs.insert(member_detail::Moving{}), context_.out->store,
-        context_.state.level >= disasters_level ? std::optional(member_detail::holder_tag(context_)) : std::nullopt);
+  if (!next) return;
+  disks::RemainsRules remains;
+  if (context_.state.level >= disasters_level) {
+    const cluster::LossRecord* record = cluster::loss_of(context_.state, next->vid());
+    remains = {member_detail::holder_tag(context_), !member_ || (record && record->ranges.has_declared(next->index()))};
+  }
+  context_.store.mover().move(context_.now, *next, context_.jobs.insert(member_detail::Moving{}), context_.out->store,
+                              remains);
 }
 
 void Replica::on_moving(std::uint64_t id, StoreDone&& done) {

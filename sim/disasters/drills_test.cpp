@@ -475,6 +475,27 @@ TEST(FullDrive, AnExcludedReplicaFillsWhatItHasKept) {
   });
 }
 
+// Node 0 is excluded after the loss, so its markers are later than anything that could fill it.
+TEST(FullDrive, ADriveThatReturnsBesideMarkersFillsTheLossWhenThereIsSpace) {
+  expect_only_with_bug(SimBug::marker_hides_returned_copy, [] {
+    Drill drill({.gateways = 3, .objects = 8, .drives = 2});
+    drill.write({0});
+    drill.kill({1});
+    drill.write({1});
+    drill.fill_drive(0);
+    drill.disconnect(0, 1);
+    drill.start({1});
+    drill.declare_drives();
+    drill.start({});
+    drill.leave_no_space(0);
+    drill.take_back(0, 1);
+    drill.free_drive(0);
+    drill.rest();
+    drill.expect_right({0, 1});
+    return drill.result();
+  });
+}
+
 TEST(LostMajority, AFounderThatCannotWriteItsLogSaysSoAndServesWhenThereIsSpace) {
   Drill drill({.nodes = 2});
   drill.write({0});
