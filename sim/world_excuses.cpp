@@ -24,14 +24,16 @@ std::uint32_t spare_copies_of(const cluster::State& state) {
   return least;
 }
 
-// It has taken all writes of the history. The log can still list a node as up that has restarted and not joined yet.
+// It has taken all writes of the history, and has kept its power. The log can still list a node as up that has restarted and not joined yet.
 bool is_current(const cluster::State& state, const NodeMachine& machine) {
   if (!machine.running()) return false;
   const Node::Standing node = machine.standing();
+  const cluster::Member* member = state.member(node.id);
+  if (!member) return false;
   if (!node.serving && !state.is_up(node.id, machine.node()->status(machine.local_time()).incarnation)) return false;
   return std::ranges::all_of(state.epochs, [&](const cluster::EpochRecord& epoch) {
     const auto at = std::ranges::find(epoch.members, node.id, &cluster::RingMember::id);
-    return at != epoch.members.end() && at->up;
+    return at != epoch.members.end() && at->up && of_one_boot(at->incarnation, member->incarnation);
   });
 }
 

@@ -202,6 +202,13 @@ void Cluster::stop(Host& at, bool power) {
   for (Observer* observer : observers_) observer->on_stopped(at, power);
 }
 
+bool Cluster::lose_drive(Host& at) {
+  if (!at.member.lose_disk(context_.now, at.state.applied)) return false;
+  at.drive_lost_at = at.state.applied;
+  for (Observer* observer : observers_) observer->on_lost_drive(at);
+  return true;
+}
+
 void Cluster::note_hang_up(const Host& at) {
   for (Observer* observer : observers_) observer->on_hung_up(at);
 }

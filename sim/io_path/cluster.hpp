@@ -32,6 +32,7 @@ class Observer {
   virtual void on_committed(const cluster::CommandBody&) {}  // with success
   virtual void on_removed(Host&) {}                          // it has learned so, and must drop its clients
   virtual void on_stopped(const Host&, bool /*power*/) {}
+  virtual void on_lost_drive(const Host&) {}
 
  protected:
   ~Observer() = default;
@@ -57,6 +58,7 @@ class Cluster {
   void submit(Host& at, IoRequest&& request, Done done);
   std::uint64_t next_ticket() const { return next_ticket_; }
   void stop(Host& at, bool power);
+  bool lose_drive(Host& at);  // false: it has only one left
   void note_hang_up(const Host& at);
   // Asks a member behind the back of the observers, and runs its drives until it replies.
   std::optional<peer::ObjectReply> inspect(Host& at, peer::ObjectRequest&& request);

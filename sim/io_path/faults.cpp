@@ -183,11 +183,8 @@ void Faults::on_replied(const Host& at, const Arrival& arrival, const peer::Obje
 
 // Only while all other members have everything. A stop that interrupts a copy would be a second loss.
 bool Faults::lose_drive(Host& at) {
-  if (context_.now < copies_differ_until_) return false;
-  if (!at.stores() || !cluster_.is_whole() || !hurt_.empty() || !at.member.lose_disk(context_.now, at.state.applied))
-    return false;
-  at.drive_lost_at = at.state.applied;
-  return true;
+  return context_.now >= copies_differ_until_ && at.stores() && cluster_.is_whole() && hurt_.empty() &&
+         cluster_.lose_drive(at);
 }
 
 // Of one bad node. Without absences only of blocks that have other copies, so that no error is excused.

@@ -16,9 +16,7 @@ void ReplicaChecker::fail(const Host& at, const Arrival& arrival, const std::str
 
 void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
   arrivals_ = arrival.number;
-  if (at.member.store().missing_since())
-    lack_drives_.insert(at.id);
-  else if (lack_drives_.erase(at.id) > 0)
+  if (!at.member.store().missing_since() && lack_drives_.erase(at.id) > 0)
     for (auto& [oid, copy] : copies_[at.id]) copy = {{}, {}, 0, arrivals_, copy.replacing};
   // From then on, earlier writes are acknowledged as repeated ones.
   Fence& fence = fences_[at.id][arrival.request.oid];

@@ -40,6 +40,7 @@ class ReplicaChecker final : public Observer {
   void on_sent(const Host& from, const Packet& packet) override;
   void on_committed(const cluster::CommandBody& command) override;
   void on_stopped(const Host& at, bool power) override;
+  void on_lost_drive(const Host& at) override { lack_drives_.insert(at.id); }
   void check_fences(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply);
   void check_query(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply);
   void note_pull(const Host& at, const peer::ObjectRequest& request);
