@@ -24,7 +24,8 @@ std::uint32_t spare_copies_of(const cluster::State& state) {
   return least;
 }
 
-// It has taken all writes of the history, and has kept its power. The log can still list a node as up that has restarted and not joined yet.
+// It has taken all writes of the history, and has kept its power. The log can still list a node as up that has
+// restarted and not joined yet.
 bool is_current(const cluster::State& state, const NodeMachine& machine) {
   if (!machine.running()) return false;
   const Node::Standing node = machine.standing();
