@@ -290,6 +290,28 @@ TEST(MirrorRepair, ErasesNothingWhileTheTargetConvertsTheVdi) {
   });
 }
 
+// Each attempt begins anew, so its first batch is no progress.
+TEST(MirrorRepair, BacksOffIfEachAttemptEndsInAnErase) {
+  Paired w;
+  w.b.writes_need_pieces = true;
+  w.b.lose_block("x", object);
+  w.write(w.a, "x", 0);
+  w.write(w.a, "x", object + block);
+  unsigned erases = 0;
+  bool erased = false;
+  w.network = [&](std::uint32_t number) {
+    erases += number == MirrorErase::number ? 1 : 0;
+    return std::exchange(erased, number == MirrorErase::number) ? Fate::refused : Fate::served;
+  };
+  w.sync(w.a);
+  w.run(120);
+  EXPECT_GT(erases, 2u);
+  EXPECT_LT(erases, 30u);
+  w.network = {};
+  w.run(30);
+  EXPECT_TRUE(w.is_whole());
+}
+
 TEST(MirrorRepair, ComparesEverythingOnRequest) {
   Paired w;
   w.b.written[w.b.log.find("x")->parent][2 * object][9] = '!';

@@ -83,13 +83,13 @@ bool Round::on_plan(std::string_view bytes) {
   } else if (transfer_->finished() && transfer_->progress().objects < plan_.manifest.objects()) {
     ticket_->progress = transfer_->progress();
     transfer_.reset();
-    history_.failures = 0;
+    history_.on_recorded(ticket_->progress.objects);
     ask_for_repairs();
   } else if (transfer_->finished()) {
     on_failure(Step::report,
                "the target did not confirm the snapshot; `dog cluster check` there shows if it is damaged");
   } else {
-    history_.failures = 0;
+    history_.on_recorded(transfer_->progress().objects);
     if (yielding_) outcome_ = Outcome::yielded;
     transfer_->next_batch();
   }

@@ -22,7 +22,15 @@ struct Throttle {
 // What an attempt leaves for the next. Only the throttle also carries over to the next cut.
 struct History {
   Throttle throttle;
-  unsigned failures = 0;  // since the last progress
+  unsigned failures = 0;       // since the last progress
+  std::uint64_t furthest = 0;  // objects of the cut that any attempt has recorded
+
+  // An attempt that begins anew makes no progress until it passes the earlier ones.
+  void on_recorded(std::uint64_t objects) {
+    if (objects <= furthest) return;
+    furthest = objects;
+    failures = 0;
+  }
 };
 
 class Transfer {

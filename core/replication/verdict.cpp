@@ -241,7 +241,7 @@ bool awaits_no_more_strips(const Question& q) {
 }
 
 // The object cannot be made of what has answered. A few strips are as lost as none, but only if an operator has given
-// up the others, and everybody else who may hold one has answered.
+// up the others or none is awaited, and everybody else who may hold one has answered.
 Verdict too_few_left(const Question& q) {
   bool given_up = awaits_no_more_strips(q);
   for (const Period& period : q.periods) {
