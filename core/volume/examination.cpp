@@ -168,9 +168,17 @@ bool Examination::take_returned_entry(const IndexEntry& entry) {
   }
   if (returned.doubted || returned.kind == IndexEntry::Kind::own || !note_.of_entry || note_.fillable.none())
     return false;
-  LossNote next = note_;  // no object was lost
-  next.clear(note_.fillable);
-  return change(next);
+  // No object was lost, so any blocks that were filled came from a copy that had missed a trim.
+  const bool was_filled = note_.filled.blocks.any() && !SD_BUG(trimmed_fill_stays);
+  const BlockRun run = was_filled ? next_to_zero(note_.fillable & ~note_.unreadable) : BlockRun{};
+  LossNote next = note_;
+  next.clear(run.empty() ? note_.fillable : run.blocks());
+  next.pinned &= ~run.blocks();
+  return change(next, run);
+}
+
+BlockRun Examination::next_to_zero(const Blocks& blocks) const {
+  return first_run(blocks, 0, parts_.context.code ? blocks_per_piece : UINT32_MAX);
 }
 
 bool Examination::assume_unwritten() {
@@ -202,7 +210,7 @@ bool Examination::fill() {
     if (is_unreadable ? !block.data.empty() : !is_in_place) (block.data.empty() ? to_zero : with_data).set(number);
   }
   if (with_data.any()) return fill_run(first_run(with_data, 0, blocks_per_piece), true);
-  if (to_zero.any()) return fill_run(first_run(to_zero, 0, parts_.context.code ? blocks_per_piece : UINT32_MAX), false);
+  if (to_zero.any()) return fill_run(next_to_zero(to_zero), false);
   return remains_hash_ != 0 && fill_run({}, false);
 }
 

@@ -79,6 +79,7 @@ class Examination {
   bool resolve_entry(const IndexEntry& entry);
   bool take_returned_entry(const IndexEntry& entry);
   bool fill();
+  [[nodiscard]] BlockRun next_to_zero(const Blocks& blocks) const;
   bool assume_unwritten();
   bool fill_run(BlockRun run, bool writes);
   bool probe();

@@ -152,13 +152,12 @@ class Drill {
   }
   // Recovery is off, so that the history still has the time before.
   void lose_drives(const Nodes& nodes, std::uint8_t number = 1) {
-    node(0).order(cluster::SwitchRecovery{false});
-    stage_.pass(seconds(1));
+    switch_recovery(false);
     for (const MachineId each : nodes) node(each).disconnect_drive(number);
     stage_.pass(seconds(4));
   }
-  void resume_recovery() {
-    node(0).order(cluster::SwitchRecovery{true});
+  void switch_recovery(bool on) {
+    stage_.main().serving().front()->order(cluster::SwitchRecovery{on});
     stage_.pass(seconds(1));
   }
   void take_back(MachineId machine, std::uint8_t number) {
@@ -189,9 +188,10 @@ class Drill {
     insist(client::VdiDelete{image_.name + "@gone", false, 0});
     stage_.pass(seconds(10));
   }
-  MachineId index_holder() {
-    return first_holder([this](Oid oid) { return oid == Oid::index_object(vdi().vid, 0); });
+  Nodes index_holders() {
+    return holders([this](Oid oid) { return oid == Oid::index_object(vdi().vid, 0); });
   }
+  MachineId index_holder() { return index_holders().front(); }
   void drain(const Nodes& nodes) {
     for (const MachineId each : nodes) insist(client::NodeDrain{ids_[each], true});
     stage_.pass(seconds(10));
@@ -254,18 +254,22 @@ class Drill {
     stage_.pass(seconds(10));
   }
 
-  MachineId first_holder(const std::function<bool(Oid)>& is_wanted) {
+  // Never empty.
+  Nodes holders(const std::function<bool(Oid)>& is_wanted) {
+    Nodes nodes;
     for (const auto& machine : world().nodes) {
       bool found = false;
       if (machine->running())
         NodeInvariants::each_store(*machine->node(), [&](std::uint8_t, const Store& store) {
           found = found || std::ranges::any_of(store.objects(), is_wanted);
         });
-      if (found) return machine->id();
+      if (found) nodes.push_back(machine->id());
     }
+    if (!nodes.empty()) return nodes;
     stage_.fail("no node has such an object");
-    return 0;
+    return {0};
   }
+  MachineId first_holder(const std::function<bool(Oid)>& is_wanted) { return holders(is_wanted).front(); }
 
   std::size_t count_objects(const std::function<bool(Oid)>& is_wanted) {
     std::size_t count = 0;

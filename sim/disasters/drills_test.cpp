@@ -165,6 +165,36 @@ TEST(LostIndex, NamesNoObjectOnAGuess) {
   });
 }
 
+TEST(LostIndex, ItsReturnUndoesTheFillFromADriveThatHadMissedATrim) {
+  for (const std::uint32_t data_strips : {1U, 2U})
+    expect_only_with_bug(SimBug::trimmed_fill_stays, [&] {
+      Drill drill({.nodes = 8, .data_strips = data_strips, .objects = 150});
+      drill.write({0, 3});
+      Nodes lost = drill.index_holders();
+      const auto other_from = [&](MachineId machine) {
+        while (std::ranges::count(lost, machine) > 0) ++machine;
+        return machine;
+      };
+      if (data_strips > 1) lost.insert(lost.begin(), other_from(0));  // so that all strips of some objects are lost
+      const MachineId stale = other_from(0);
+      drill.kill({stale});
+      drill.drain({stale});
+      drill.trim_and_flush();
+      drill.await_removal_of_data();
+      drill.switch_recovery(false);
+      for (const MachineId each : lost) drill.kill({each});
+      drill.declare(lost);
+      drill.switch_recovery(true);
+      drill.rest();
+      drill.salvage(stale, other_from(stale + 1));
+      drill.rest();
+      drill.start({lost.back()});
+      drill.rest();
+      drill.expect_right({0, 3});
+      return drill.result();
+    });
+}
+
 TEST(LostIndex, OneThatWasNeverWrittenHidesNothingOnceItsNodesReturn) {
   for (MachineId lost = 0; lost < 3; ++lost) {
     Drill drill({.gateways = 2, .copies = 1});
@@ -330,7 +360,7 @@ TEST(TakeBack, ContinuesAfterAPowerFailure) {
   drill.start({0});
   EXPECT_FALSE(drill.has_lost_writes(0));
   drill.declare({1});
-  drill.resume_recovery();
+  drill.switch_recovery(true);
   drill.rest();
   drill.expect_right({0});
   EXPECT_FALSE(drill.has_record());
@@ -346,7 +376,7 @@ std::string lose_the_current_copies(bool while_down) {
   drill.start({0});
   drill.declare({1});
   drill.declare_drives(true);
-  drill.resume_recovery();
+  drill.switch_recovery(true);
   drill.rest();
   drill.expect_wrong(0);
   return drill.result();
@@ -361,7 +391,7 @@ TEST(LostDrives, ThoseOfALostNodeDoNotHoldUpASalvage) {
   Drill drill({.gateways = 2, .copies = 1, .drives = 2});
   drill.write({0});
   drill.lose_drives({0});
-  drill.resume_recovery();
+  drill.switch_recovery(true);
   drill.kill({0});
   drill.declare({0});
   drill.rest();
@@ -378,7 +408,7 @@ TEST(LostIndex, LostWritesThatAreAcceptedDoNotLookLikeAMissingDrive) {
   drill.write({0}, 1);
   drill.take_back(0, 1);
   drill.declare_drives(true);
-  drill.resume_recovery();
+  drill.switch_recovery(true);
   drill.rest();
   EXPECT_TRUE(drill.has_record());
   EXPECT_EQ(drill.count_objects([](Oid oid) { return oid.is_data() && oid.index() > 0; }), 0U);
