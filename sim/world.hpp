@@ -147,6 +147,7 @@ class World {
 
   Decisions& decisions;
   const Config config;
+  bool crowds_drives = config.crowds_drives;  // a caller that ends the faults itself clears it
 
  private:
   void watch_circumstances();

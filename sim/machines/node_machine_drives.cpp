@@ -103,7 +103,7 @@ void NodeMachine::tell_space() {
   std::uint32_t roomy = count;
   for (std::uint32_t number = 0; number < count; ++number) {
     // One that is nearly full gives objects to the others. In the end all stay where they are.
-    const bool crowded = count > 1 && world_.config.crowds_drives && !world_.healed() &&
+    const bool crowded = count > 1 && world_.crowds_drives && !world_.healed() &&
                          world_.decisions.choose(Site::disks, 4) == 0 &&
                          roomy > 1;  // if all were, the node would go without copies
     roomy -= crowded;

@@ -103,6 +103,7 @@ void Cluster::begin_faults() {
 
 void Cluster::end_faults() {
   faulty_ = false;
+  world.crowds_drives = false;
   set_free_space({});
   world.faults->heal_all();
   for (const auto& node : world.nodes) node->set_wall_clock(epoch_ + context_.now);
