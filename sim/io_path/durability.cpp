@@ -93,7 +93,7 @@ void DurabilityChecker::on_flushed(const cluster::State& state, Vid vid, std::ui
   std::map<const Change*, std::size_t> absent;
   for (const Write& write : volatile_)
     if (is_promised(write) && write.member_stopped && !write.member_returned && !write.change->failed &&
-        ++absent[write.change] == write.change->replicas)
+        !is_superseded(write) && ++absent[write.change] == write.change->replicas)
       fail("a flush succeeds although a write to " + to_string(write.oid) + " is only on replicas that have stopped");
 }
 
@@ -273,12 +273,21 @@ bool DurabilityChecker::is_entry(const Write& write, Vid vid, std::uint64_t firs
   return write.oid == Oid::index_object(vid, 0) && object >= first && object < end;
 }
 
+// Nobody reads its object any more: a durable index entry has replaced it.
+bool DurabilityChecker::is_superseded(const Write& write) const {
+  const Change* removal = write.change->removal;
+  return removal && !removal->failed && std::ranges::count(volatile_, removal, &Write::change) == 0;
+}
+
 void DurabilityChecker::on_entry(const cluster::State& state, const peer::ObjectRequest& request, Change& change) {
   const cluster::Vdi& vdi = *state.find(request.vid);
   const std::uint32_t object = request.offset / limits::index_entry_size;
   const Oid oid = Oid::data(vdi.vid, object);
   const ObjectMap::Object entry = ObjectMap::entries_of(request.payload, vdi.vid).front();
   Object& known = objects_[oid];
+  if (entry == ObjectMap::Object{} || entry == ObjectMap::tombstone_of(vdi.vid))
+    for (const Write& write : volatile_)
+      if (write.oid == oid && !is_superseded(write)) write.change->removal = &change;
   if (entry == ObjectMap::Object{}) {
     if (!vdi.hidden) return;
     check_children(state, vdi.vid, object, ~Blocks{}, "a drop");
@@ -399,7 +408,7 @@ void DurabilityChecker::expect_durable(const cluster::State& state, const char* 
     const cluster::Vdi* vdi = !write.change->failed && relied_on(write) ? state.find(write.oid.vid()) : nullptr;
     if (!vdi || vdi->deleting || write.generation < vdi->created_index || write.generation > state.generation_of(*vdi))
       continue;
-    if (!write.member_stopped && !is_acting(state, *vdi, write.oid, write.member)) continue;
+    if ((!write.member_stopped && !is_acting(state, *vdi, write.oid, write.member)) || is_superseded(write)) continue;
     fail(std::string(step) + " relies on " + (write.of_guest ? "a guest's" : "the owner's") + " write to object " +
          to_string(write.oid) + " at " + std::to_string(write.offset) + "+" + std::to_string(write.length) +
          ", which is " + (write.acknowledged == 0 ? "in flight" : "not flushed") + " at " +

@@ -48,6 +48,7 @@ class DurabilityChecker final : public Observer {
     std::uint64_t sent_at = 0;      // ticket of the latest guest request at that time
     std::uint64_t promised_at = 0;  // likewise, when its guest got the reply; 0: it has not
     std::size_t replicas = 0;
+    const Change* removal = nullptr;  // a later index entry that names no object
   };
   struct Write {
     NodeId member = 0;
@@ -61,8 +62,8 @@ class DurabilityChecker final : public Observer {
     bool member_left = false;  // it has stopped, or was removed, sidelined or drained
     Change* change = nullptr;
     bool member_returned = false;
-    bool displaced =
-        false;  // another node has had the member's place in some epoch since, so a flush may have skipped it
+    // Another node has had the member's place in some epoch since, so a flush may have skipped it.
+    bool displaced = false;
   };
   // Of one erasure-coded write.
   struct Rows {
@@ -102,6 +103,7 @@ class DurabilityChecker final : public Observer {
   void on_clean_mark(const cluster::State& state, const Filter& is_old);
   static bool is_entry(const Write& write, Vid vid, std::uint64_t first, std::uint64_t end);
   void acknowledge(NodeId member, Oid oid, Version up_to);
+  [[nodiscard]] bool is_superseded(const Write& write) const;
   void on_entry(const cluster::State& state, const peer::ObjectRequest& request, Change& change);
   Object& object_of(const Write& write);
   void doubt(const Write& write);
