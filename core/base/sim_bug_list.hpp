@@ -173,6 +173,8 @@
   X(move_ignores_damage, "a move between drives that meets a damaged block is only retried")                          \
   X(move_repairs_for_ever, "a move between drives waits for the repair of an outdated strip")                         \
   X(restart_renews_drive_loss, "after a restart, a lost drive counts against ranges that were clean without it")      \
+  X(restart_forgets_loss_date, "after a restart, a node doubts the periods that began after it lost a drive")         \
+  X(loss_date_covers_later_drive, "a drive that is missing at a start gets the date of an earlier loss")              \
   X(search_for_lost_blocks, "a replica searches for blocks that are recorded as lost")                                \
   X(overwrite_returned_copy,                                                                                          \
     "recovery overwrites the copy of a node or drive that returns after it was declared lost")                        \

@@ -19,13 +19,14 @@ namespace {
 // damaged block leaves one that is current. Little-endian: magic, level, the starts since a store lost writes (0 if
 // none did), size without the CRC; node id, incarnation, how often it was written since that began, the LogState,
 // whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
-// number of data drives, these (id, stamp, whether it is lost); from lost_disk_level on, a byte of Flags and the
-// rest of each DiskRecord; from former_drives_level on, DrivePaths, unless the node never had a data drive; CRC-32C of
-// what stands before. The first eight bytes and the CRC are the same at every level.
+// number of data drives, these (id, stamp, whether it is lost); from lost_disk_level on, a byte of Flags, the rest of
+// each DiskRecord and, with `dated_loss`, drives_lost_by; from former_drives_level on, DrivePaths, unless the node
+// never had a data drive; CRC-32C of what stands before. The first eight bytes and the CRC are the same at every level.
 constexpr std::uint32_t identity_magic = 0x31445348;
 constexpr std::size_t prefix_size = 8;
-constexpr std::uint8_t reads_of_both = 3;                          // then each slot is read alone
-enum Flags : std::uint8_t { first_emptied = 1, taking_back = 2 };  // taking_back: from disasters_level on
+constexpr std::uint8_t reads_of_both = 3;  // then each slot is read alone
+// All but the first: from disasters_level on.
+enum Flags : std::uint8_t { first_emptied = 1, taking_back = 2, dated_loss = 4 };
 enum Step : std::uint64_t { read, written, synced, linked, noted, note_synced, evicted };
 
 struct Stored {
@@ -38,6 +39,7 @@ struct Stored {
   bool has_only_copies = false, first_is_emptied = false, is_taking_back = false;
   std::vector<Incarnation> earlier;
   std::vector<DiskRecord> disks;
+  std::uint64_t drives_lost_by = 0;
   std::vector<FormerDrive> former_drives;
   std::uint8_t slot = 0;
 };
@@ -73,13 +75,14 @@ std::optional<Stored> decode(std::span<const std::byte> slot) {
   }
   if (stored.level >= lost_disk_level) {
     const std::uint8_t flags = r.u8();
-    if ((flags & ~(first_emptied | taking_back)) != 0) return {};
+    if ((flags & ~(first_emptied | taking_back | dated_loss)) != 0) return {};
     stored.first_is_emptied = (flags & first_emptied) != 0;
     stored.is_taking_back = (flags & taking_back) != 0;
     for (DiskRecord& disk : stored.disks) {
       disk.was_redundant = r.boolean();
       disk.use = std::min(static_cast<DiskUse>(r.u8()), DiskUse::leaving);
     }
+    if ((flags & dated_loss) != 0) stored.drives_lost_by = r.u64();
   }
   const std::size_t size = Reader(slot.subspan(prefix_size - 2)).u16();
   if (stored.level >= former_drives_level && slot.size() - r.remaining() < size) {
@@ -173,11 +176,13 @@ Slice Identity::encoded(BufferPool& pool) const {
     w.boolean(disk.lost);
   }
   if (level_ >= lost_disk_level) {
-    w.u8((first_is_emptied_ ? first_emptied : 0) | (is_taking_back_ ? taking_back : 0));
+    w.u8((first_is_emptied_ ? first_emptied : 0) | (is_taking_back_ ? taking_back : 0) |
+         (drives_lost_by_ != 0 ? dated_loss : 0));
     for (const DiskRecord& disk : disks_) {
       w.boolean(disk.was_redundant);
       w.u8(static_cast<std::uint8_t>(disk.use));
     }
+    if (drives_lost_by_ != 0) w.u64(drives_lost_by_);
   }
   if (level_ >= former_drives_level && !(disks_.empty() && former_drives_.empty())) {
     DrivePaths paths{former_drives_, {}};
@@ -245,6 +250,7 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     first_is_emptied_ = best->first_is_emptied;
     is_taking_back_ = best->is_taking_back;
     disks_ = std::move(best->disks);
+    drives_lost_by_ = best->drives_lost_by;
     former_drives_ = std::move(best->former_drives);
     slot_ = failed_reads_ < reads_of_both ? best->slot : failed_reads_ - reads_of_both;
     if (best->starts_since_loss != 0)
@@ -319,7 +325,16 @@ void Identity::note_level(Level level, BufferPool& pool, std::vector<DiskOp>& di
   note(pool, disk);
 }
 
-void Identity::set_disks(std::vector<DiskRecord> disks, BufferPool& pool, std::vector<DiskOp>& disk) {
+void Identity::set_disks(std::vector<DiskRecord> disks, BufferPool& pool, std::vector<DiskOp>& disk,
+                         std::uint64_t lost_by) {
+  const auto is_new_loss = [&](const DiskRecord& drive) {
+    const auto before = std::ranges::find(disks_, drive.id, &DiskRecord::id);
+    return drive.lost && (before == disks_.end() || !before->lost);
+  };
+  if (std::ranges::none_of(disks, &DiskRecord::lost))
+    drives_lost_by_ = 0;
+  else if (std::ranges::any_of(disks, is_new_loss) && (lost_by != 0 || !SD_BUG(loss_date_covers_later_drive)))
+    drives_lost_by_ = level_ >= disasters_level ? lost_by : 0;
   disks_ = std::move(disks);
   note(pool, disk);
 }

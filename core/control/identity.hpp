@@ -47,7 +47,7 @@ inline constexpr std::size_t max_disk_records = 32;
 
 // Incarnations that the identity file keeps, of which a slot is one block.
 inline constexpr std::size_t max_kept_incarnations = 400;
-static_assert(4 + 4 + 8 + 8 + 4 + 1 + 1 + 4 + 8 * max_kept_incarnations + 4 + 19 * max_disk_records + 1 +
+static_assert(4 + 4 + 8 + 8 + 4 + 1 + 1 + 4 + 8 * max_kept_incarnations + 4 + 19 * max_disk_records + 1 + 8 +
                   min_drive_paths_size(max_former_drives, max_disk_records) + 4 <=
               limits::block_size);
 
@@ -98,8 +98,10 @@ class Identity {
   void note_admitted(BufferPool& pool, std::vector<DiskOp>& disk);
   const std::vector<DiskRecord>& disks() const { return disks_; }
   const std::vector<FormerDrive>& former_drives() const { return former_drives_; }
-  // Writes them down; durable when `noting` says no more.
-  void set_disks(std::vector<DiskRecord> disks, BufferPool& pool, std::vector<DiskOp>& disk);
+  // Writes them down; durable when `noting` says no more. `lost_by` counts only if another drive is lost now.
+  void set_disks(std::vector<DiskRecord> disks, BufferPool& pool, std::vector<DiskOp>& disk, std::uint64_t lost_by = 0);
+  // No lost drive was used in an epoch that began after this log index. 0: that is not known.
+  std::uint64_t drives_lost_by() const { return drives_lost_by_; }
   // Written with the next set_disks. At most max_former_drives.
   void set_former_drives(std::vector<FormerDrive> drives) { former_drives_ = std::move(drives); }
   // Of the disk that has this file.
@@ -150,6 +152,7 @@ class Identity {
   bool first_is_emptied_ = false;
   bool is_taking_back_ = false;
   std::vector<DiskRecord> disks_;
+  std::uint64_t drives_lost_by_ = 0;
   std::vector<FormerDrive> former_drives_;
   std::uint32_t notes_ = 0;             // written in this incarnation, after the first write
   std::uint8_t slot_ = 0;               // in which the newest is

@@ -84,7 +84,7 @@ class Disks final : public StoreCalls {
   std::vector<std::uint8_t> take_unusable() { return std::exchange(unusable_, {}); }
   bool has_lost_some() const { return !failed_.empty() || !unusable_.empty(); }
 
-  // A disk was lost when this much of the cluster's log had been applied, or is missing at a start (0).
+  // A disk was lost when this much of the cluster's log had been applied; 0: it is not known when.
   void miss(std::uint64_t since) { missing_since_ = since; }
   // That it is lost is durable, so that it never comes back with what it had. Until then nothing is said of objects
   // that may have been there. True if something waited for that.

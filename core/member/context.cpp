@@ -56,7 +56,7 @@ bool Context::is_newer_than_lost_drives(Vid vid) const {
          vdi->created_index > std::min(reported->second, state.declared_at);
 }
 
-// After a restart the node no longer knows the log index of a loss. But it did not lose a redundant drive while it was
+// After a restart the node may not know the log index of a loss. But it did not lose a redundant drive while it was
 // the only replica, and it knows the last process that had any other lost drive. So this clean period began after all
 // losses.
 static bool was_clean_alone_since_losses(const Context& context, const cluster::Placement::Period& clean, Oid oid) {
@@ -75,7 +75,8 @@ bool Context::may_have_lost(Oid oid) const {
 }
 
 // A process that has lost a drive knows when. A later one knows that an object was clean before the loss, unless the
-// drive may have had the only copy of something: then any period in which it was used counts.
+// drive may have had the only copy of something: then it needs the recorded date, or else any period counts in which
+// the drive's last process ran.
 std::uint64_t Context::blind_through(cluster::PoolId of_pool, ObjectRange range, bool stored) const {
   const auto history = placement.of(of_pool).history(state, range);
   if (history.empty()) return 0;

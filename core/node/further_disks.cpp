@@ -290,7 +290,8 @@ bool FurtherDisks::settled() const {
 }
 
 void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk,
-                        bool joined, bool redundant) {
+                        std::uint64_t applied, bool redundant) {
+  const bool joined = applied != 0;
   Entry* entry = find(number);
   if (!entry) return;
   has_taken_back_all_ = has_taken_back_all_ && !lost;
@@ -306,7 +307,7 @@ void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::stri
   if (!joined) record->stamp = entry->previous;
   std::rotate(record, record + 1, records.end());
   if (!lost) records.pop_back();
-  identity_.set_disks(std::move(records), pool_, disk);
+  identity_.set_disks(std::move(records), pool_, disk, applied);
 }
 
 void FurtherDisks::note_uses(std::vector<DiskOp>& disk) {

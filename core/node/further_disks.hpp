@@ -80,9 +80,9 @@ class FurtherDisks {
     unusable,  // a new drive on which no store could be created
   };
   // `lost`: its objects are lost to the node; `redundant`: they are known to be elsewhere. Otherwise it held none.
-  // Until this incarnation has `joined`, the node cannot know what is redundant: the drive is missing at startup.
+  // `applied`: the log index, or 0 until this incarnation has joined. The drive then counts as missing at startup.
   void gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk,
-            bool joined = true, bool redundant = true);
+            std::uint64_t applied = 0, bool redundant = true);
   // The drive is unused although it should be in use, and no operator has dismissed it.
   bool needs_operator(const Entry& entry) const;
   // Names of the failed drives that no entry stands for, such as those that the configuration no longer lists.

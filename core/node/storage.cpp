@@ -88,8 +88,11 @@ Disks& Storage::open(Time now, Effects& fx) {
   follow_level();
   use_further_disks(now);
   if (further_.misses_some()) {
-    store_->miss(0);
-    store_->miss_alone(further_.missed_alone());
+    // Without a date, every period of the last process that had the drive is in doubt, even those after its loss.
+    const Incarnation alone = further_.missed_alone();
+    const std::uint64_t lost_by = alone != 0 && !SD_BUG(restart_forgets_loss_date) ? identity_.drives_lost_by() : 0;
+    store_->miss(lost_by);
+    store_->miss_alone(lost_by != 0 ? 0 : alone);
     if (!identity_.has_lost_log())  // a rebuilt node does not know yet
       log(fx, LogLine::Level::warning, "a drive of this node is missing; its objects are recovered from other nodes");
   }
@@ -297,7 +300,8 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
     const bool wanted = disk && disk->use == DiskUse::leaving;
     log(fx, LogLine::Level::error, "drive " + path + " is no longer used; its objects are recovered from other nodes");
     further_.gone(number, wanted ? Departure::unplugged : Departure::failed, true,
-                  wanted ? DiskStatus::was_not_drained : DiskStatus::has_failed, fx.disk, joined, redundant);
+                  wanted ? DiskStatus::was_not_drained : DiskStatus::has_failed, fx.disk, joined ? state_.applied : 0,
+                  redundant);
     detach_wanted_.push_back(number);
   }
   tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);

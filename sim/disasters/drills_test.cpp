@@ -331,6 +331,42 @@ TEST(LostDrives, HadNothingOfAnEntryThatIsCreatedAfterTheirLoss) {
   }
 }
 
+// Node 0 loses a drive before recovery has ended, and is then the only replica of some objects.
+TEST(LostDrives, ARestartDoesNotPutLaterPeriodsInDoubt) {
+  expect_only_with_bug(SimBug::restart_forgets_loss_date, [] {
+    Drill drill({.gateways = 1, .drives = 2});
+    drill.write({0});
+    drill.switch_recovery(false);
+    drill.drain({2});
+    drill.disconnect(0, 1);
+    drill.kill({1});
+    drill.kill({0});
+    drill.start({0, 1});
+    drill.switch_recovery(true);
+    drill.rest();
+    drill.expect_right({0});
+    return drill.result();
+  });
+}
+
+TEST(LostDrives, OneThatIsMissingAtAStartMayHaveHadWritesAfterAnEarlierLoss) {
+  expect_only_with_bug(SimBug::loss_date_covers_later_drive, [] {
+    Drill drill({.gateways = 2, .drives = 3});
+    drill.lose_drives({0}, 1);
+    drill.write({0});
+    drill.kill({1});
+    drill.write({1});
+    drill.kill({0});
+    drill.disconnect(0, 2);
+    drill.start({0, 1});
+    drill.declare_drives();
+    drill.switch_recovery(true);
+    drill.rest();
+    drill.expect_right({});  // the loss is recorded
+    return drill.result();
+  });
+}
+
 TEST(LostDrives, OneThatIsTakenBackDoesNotMakeTheLossOfAnotherLookLater) {
   Drill drill({.nodes = 1, .copies = 1, .drives = 3});
   drill.write({0});
