@@ -397,6 +397,7 @@ void ObjectLog::postpone(Object& object) {
   object.ready = false;
   object.doubts.retry_at = context_.now + retry_after;
   next_retry_ = std::min(next_retry_, object.doubts.retry_at);
+  awaits_retry_ = true;
 }
 
 // Nothing can be promised while a member cannot take its copy; better an error that the client sees than a disk that
@@ -584,6 +585,7 @@ void ObjectLog::repeat_receipts(Object& object) {
 void ObjectLog::tick() {
   std::vector<Oid> oids;
   std::uint64_t under_way = 0;
+  awaits_retry_ = false;
   for (const auto& [oid, object] : objects_) {
     if (object->ready) {
       writes_.repeat(*object);
@@ -591,6 +593,8 @@ void ObjectLog::tick() {
     } else if (object->peering ? object->peering->stalled()
                                : object->doubts.retry_at != never && context_.now >= object->doubts.retry_at) {
       oids.push_back(oid);
+    } else if (object->doubts.retry_at != never) {
+      awaits_retry_ = true;
     }
   }
   writes_.tick(under_way);

@@ -83,6 +83,8 @@ class ObjectLog final : private Queues {
   const Settling& settling() const { return writes_.settling(); }
   // When an attempt at peering that could not go on wants another tick().
   Time take_next_retry() { return std::exchange(next_retry_, never); }
+  // A peering may be postponed, so ticks are needed although no operation is in flight.
+  bool awaits_retry() const { return awaits_retry_; }
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
 
@@ -117,6 +119,7 @@ class ObjectLog final : private Queues {
   std::uint32_t forgotten_round_ = 0;
   bool idle_may_be_older_ = false;  // than this generation
   Time next_retry_ = never;
+  bool awaits_retry_ = false;
   EarlierWrites earlier_;
   Writes writes_{context_, *this};
   Reads reads_{context_, *this, writes_};

@@ -148,7 +148,7 @@ bool Volume::prepare_to_end(Time now, VolumeEffects& out) {
 
 Time Volume::next_deadline() const {
   const Time next = next_tick_ == never ? 0 : next_tick_;
-  return is_busy() ? next : std::max(next, context_.shortfall.next_deadline());
+  return is_busy() || objects_.awaits_retry() ? next : std::max(next, context_.shortfall.next_deadline());
 }
 
 bool Volume::tick(Time now, VolumeEffects& out) {
