@@ -54,8 +54,7 @@ void Image::submit(Host& at, IoRequest&& request, bool zeros) {
            other.overlaps(request.offset, request.offset + request.length);
   };
   const Plan& plan = context_.plan;
-  if (plan.level < retries_level && plan.whole_trims && (plan.snapshots || plan.clones) &&
-      std::ranges::any_of(pending_, races))
+  if (plan.level < retries_level && plan.whole_trims && plan.has_snapshots() && std::ranges::any_of(pending_, races))
     return;
   const auto sectors = sectors_of(request);
   const Op kind = request.kind == Kind::flush           ? Op::flush

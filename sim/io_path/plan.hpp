@@ -52,6 +52,7 @@ struct Plan {
   std::uint32_t depth = 0;  // requests in flight
 
   bool discards_records() const { return deletions || conversions; }
+  bool has_snapshots() const { return snapshots || deletions || clones || flattens; }
   bool has_absences() const {
     return kills || power || all_power || cuts || leases || drains || sidelines || lost_drives;
   }
