@@ -148,14 +148,23 @@ void ScheduleChecker::check_deletion(const Transition& change, const cluster::Vd
   site_.fail(snapshot.full_name() + " is deleted, but no schedule made it and nobody asked for that");
 }
 
+// Null if the schedule was deleted while its job ran. Another one may have its name by now.
+ScheduleChecker::Run* ScheduleChecker::find_run(const std::string& schedule, std::uint64_t index) {
+  const auto record = records_.find(schedule);
+  if (record == records_.end()) return nullptr;
+  const auto run = std::ranges::find(record->second.runs, index, &Run::index);
+  return run == record->second.runs.end() ? nullptr : &*run;
+}
+
 void ScheduleChecker::check_removal(const std::string& schedule, std::uint64_t index) {
-  if (records_.contains(schedule) && !std::ranges::find(records_.at(schedule).runs, index, &Run::index)->may_go)
+  if (const Run* run = find_run(schedule, index); run && !run->may_go)
     site_.fail("backup " + std::to_string(index) + " is removed before newer ones replace it");
 }
 
 void ScheduleChecker::on_backup_removed(const std::string& schedule, std::uint64_t index) {
-  if (!records_.contains(schedule)) return;
-  std::ranges::find(records_.at(schedule).runs, index, &Run::index)->removed = true;
+  Run* run = find_run(schedule, index);
+  if (!run) return;
+  run->removed = true;
   context_.count(Count::backups_removed);
 }
 

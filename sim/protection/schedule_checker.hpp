@@ -40,6 +40,7 @@ class ScheduleChecker {
   void on_transition(const Transition& change);
   void on_report(const Transition& change, const cluster::FinishBackup& finish);
   void check_run(const Transition& change, const std::string& name, Record& record);
+  Run* find_run(const std::string& schedule, std::uint64_t index);
   void apply_retention(const Identities& entries, Record& record) const;
   void check_deletion(const Transition& change, const cluster::Vdi& snapshot);
 
