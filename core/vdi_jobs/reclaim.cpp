@@ -15,7 +15,8 @@ constexpr std::uint64_t objects_at_once = 1024;
 constexpr std::size_t fills_at_once = 1;
 constexpr Time first_pause = seconds(1), longest_pause = seconds(300), longest_deferral = seconds(20);
 constexpr Time pause_per_hidden_entry = seconds(1);  // bounds the fruitless passes of the whole cluster
-constexpr Time rest_per_work = 10;  // a pause is at least this many times as long as the pass before it
+constexpr Time rest_per_work = 10;         // a pause is at least this many times as long as the pass before it
+constexpr Time longest_work = seconds(1);  // a reply that takes longer has waited, typically for absent nodes
 constexpr Time repeat_reclaim_after = seconds(1);
 
 // A copy from the parent can end after its entry was sealed. A child that has read the index before then still names
@@ -143,7 +144,7 @@ void Reclaim::tick(Time now, Effects& out) {
   }
   if (now < next_) return;
   if (stage_ == Stage::resting) {
-    began_ = now;
+    began_ = replied_at_ = now;
     as_of_ = state_.applied;
     at_ = 0;
     shared_ = dropped_ = false;
@@ -166,8 +167,8 @@ void Reclaim::tick(Time now, Effects& out) {
 void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Payload& payload, Effects& out) {
   if (pass_) {
     if (!entry()) return;
-    replied_at_ = now;
-    if (status == Status::away) began_ = now;  // waiting for absent nodes is no work
+    const Time waited = now - std::exchange(replied_at_, now);
+    began_ += waited - std::min(waited, longest_work);
     pass_->on_reply(number, status, payload, out.requests);
     end_block_pass(now);
     return;

@@ -70,7 +70,7 @@ class Reclaim {
   Stage stage_ = Stage::resting;
   Time next_;                                 // resting, releasing: when to go on
   Time pause_;                                // after this pass, if it finds nothing
-  Time began_ = 0;                            // this pass, plus the time that it has idled between steps
+  Time began_ = 0;                            // this pass, plus the time that it has idled or waited
   Time replied_at_ = 0;                       // to the BlockPass, last
   std::uint64_t family_ = 0, family_at_ = 0;  // a hash of the parent and the heirs, and the log index that it is of
   std::optional<BlockPass> pass_;

@@ -86,15 +86,17 @@ TEST_F(ReclaimTest, AnHeirThatIsGoneDoesNotSpeakForItsChildren) {
 
 TEST_F(ReclaimTest, WaitingForAbsentNodesDoesNotLengthenThePause) {
   state.level = layers_level;
-  Reclaim reclaim(0, *std::as_const(state).find(hidden.vid), state);
-  Reclaim::Effects out;
-  reclaim.tick(seconds(1), out);
-  ASSERT_FALSE(out.requests.empty());
-  for (std::size_t i = 0; i < out.requests.size(); ++i)
-    reclaim.on_answer(seconds(31), out.requests[i].first, Status::away, {}, out);
-  out = {};
-  reclaim.tick(seconds(60), out);
-  EXPECT_FALSE(out.requests.empty());
+  for (const Status status : {Status::away, Status::unavailable}) {
+    Reclaim reclaim(0, *std::as_const(state).find(hidden.vid), state);
+    Reclaim::Effects out;
+    reclaim.tick(seconds(1), out);
+    ASSERT_FALSE(out.requests.empty());
+    for (std::size_t i = 0; i < out.requests.size(); ++i)
+      reclaim.on_answer(seconds(31), out.requests[i].first, status, {}, out);
+    out = {};
+    reclaim.tick(seconds(60), out);
+    EXPECT_FALSE(out.requests.empty());
+  }
 }
 
 // Several children, each of which has the object itself. Replies come one at a time.
