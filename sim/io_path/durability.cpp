@@ -121,8 +121,14 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
       return !write.member_stopped && write.member == from.id && write.generation < state.epochs.back().log_index;
     });
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
-  if (!request || request->asker != peer::Asker::owner || !is_current(state, request->vid)) return;
+  if (!request || !is_current(state, request->vid)) return;
   const Oid oid = request->oid;
+  if (request->asker != peer::Asker::owner) {
+    // A replica collects its own object only if no index names it, as after a power loss has undone the entry.
+    if (request->op == ObjectOp::collect && is_acting(state, *state.find(request->vid), oid, packet.to))
+      objects_[oid].held.reset();
+    return;
+  }
   const Version settled = request->op == ObjectOp::settle ? request->version : request->settled;
   if (settled != Version{} && !request->drop)
     expect_durable(state, "a commit", [&](const Write& write) {

@@ -13,9 +13,19 @@ class Exposure final : public Observer {
     for (auto& [key, write] : writes_) {
       if (write.unflushed.erase(member) == 0) continue;
       write.holders.erase(member);
+      write.lost_somewhere = true;
       loses = loses || write.holders.size() < write.needed;
     }
     return loses;
+  }
+  // A replica has lost some write. Enough others have it, but too few of them are up.
+  bool needs_absent_members(const cluster::State& state) const {
+    const auto is_up = [&](const auto& holder) { return state.is_up(holder.first); };
+    return std::ranges::any_of(writes_, [&](const auto& each) {
+      const Write& write = each.second;
+      return write.lost_somewhere && write.holders.size() >= write.needed &&
+             std::cmp_less(std::ranges::count_if(write.holders, is_up), write.needed);
+    });
   }
 
  private:
@@ -23,6 +33,7 @@ class Exposure final : public Observer {
     std::map<NodeId, std::uint64_t> holders;  // each with the last Arrival::number at its reply
     std::set<NodeId> unflushed;
     std::size_t needed = 1;
+    bool lost_somewhere = false;
   };
 
   void on_arrived(const Host& at, const Arrival& arrival) override {

@@ -46,6 +46,10 @@ void Faults::on_event(const std::string& kind, NodeId at, NodeId other) {
 }
 
 void Faults::step(bool idle) {
+  if (context_.now >= absence_ends_at_) {
+    absence_ends_at_ = never;
+    if (exposure_.needs_absent_members(cluster_.state())) allow_lost_writes(false);
+  }
   if (context_.calm) return aim_.reset();
   if (idle) on_event("pause", 1, 1);
   if (aim_ && (idle || aim_->steps-- == 0)) strike(*std::exchange(aim_, {}));
@@ -95,7 +99,10 @@ void Faults::on_committed(const cluster::CommandBody& command) {
     aim_ = {"a return", context_.pick(cluster_.hosts).id};
     aim_->steps = context_.below(32);
   }
-  if (command.is<cluster::OutwaitAbsent>()) allow_lost_writes(false);
+  // Just before owners stop waiting for absent replicas. Without keepers the log does not announce that.
+  if (const auto& epochs = cluster_.state().epochs;
+      !epochs.empty() && epochs.back().log_index == cluster_.state().applied)
+    absence_ends_at_ = context_.now + limits::absence_timeout - seconds(1);
 }
 
 // --- The faults

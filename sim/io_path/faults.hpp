@@ -57,6 +57,7 @@ class Faults final : public Observer {
   std::uint32_t left_ = 0, rarity_ = 1;  // of this episode
   std::optional<Aim> aim_;
   Exposure exposure_;
+  Time absence_ends_at_ = never;
   Time copies_differ_until_ = 0;                 // see lose_drive
   std::set<NodeId> hurt_;                        // members that may lack something, or not have it durably
   std::map<NodeId, std::set<Oid>> interrupted_;  // copies that a failed pull has left incomplete

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "core/cluster/min_copies.hpp"
-#include "core/cluster/write_loss.hpp"
 
 namespace sd::sim::io_path {
 
@@ -21,9 +20,6 @@ void Leader::tick() {
     if (context_.one_in(slowness_)) watch(at);
   if (state_.level < ranges_level && state_.epochs.size() > 1) mark_clean();
   purge();
-  if (std::exchange(epoch_, state_.epoch()) != state_.epoch()) epoch_began_ = context_.now;
-  if (context_.now > epoch_began_ + seconds(30) && cluster::needs_outwait(state_))
-    cluster_.commit(cluster::OutwaitAbsent{epoch_});
 }
 
 void Leader::watch(Host& at) {

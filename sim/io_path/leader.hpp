@@ -22,8 +22,6 @@ class Leader {
   Cluster& cluster_;
   const cluster::State& state_ = cluster_.state();
   const std::uint32_t slowness_ = 1 + context_.below(4);  // ticks for each step of `watch`, on average
-  Epoch epoch_ = 0;
-  Time epoch_began_ = 0;
 };
 
 }  // namespace sd::sim::io_path
