@@ -418,6 +418,7 @@
   X(forget_finished_copy, "the removal of a leftover also removes a copy that has just been completed")               \
   X(repair_needs_spare_strip, "a damaged block blocks an erasure-coded object that has no spare strip")               \
   X(mirror_erases_unrecorded, "a repair erases an object although its batch cannot be recorded")                      \
+  X(erase_ends_inside_stripe, "a mirror cannot erase lost blocks in the last stripe of an erasure-coded copy")        \
   X(nfs_refuses_stored_write, "a stable write is refused although a concurrent save has stored it")                   \
   X(safety_ignores_reservations, "a node that is about to be stopped counts as running")                              \
   X(safety_ignores_minimum, "a stop is called safe although writes would wait for min-copies")                        \

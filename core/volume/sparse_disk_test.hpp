@@ -49,6 +49,11 @@ class SparseDisk {
     vid_ = state_.find("a")->vid;
     restart();
   }
+  // Without a command: only the volume may look at the state afterwards.
+  void relabel(const std::string& name, std::uint64_t size) {
+    state_.vdis.at(vid_).name = name;
+    state_.vdis.at(vid_).size = size;
+  }
   Vid vid() const { return vid_; }
   const cluster::State& state() const { return state_; }
   const Volume& volume() const { return *volume_; }
