@@ -305,7 +305,13 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   known.covered = known.covered.value_or(Blocks{}) | blocks_of(~entry.missing);
   const Pieces completed = std::exchange(known.missing, entry.missing) & ~entry.missing & ~trimmed_[object];
   if (entry == ObjectMap::tombstone_of(vdi.vid)) {
-    change.only_tidies = (change.covers & blocks_of(trimmed_[object])).none();
+    // An acknowledged trim has its entry already, and one that is sent to a child changes only that.
+    const auto may_be_its_trim = [&](const auto& each) {
+      const cluster::Vdi* target = state.find(each.second.vid);
+      return each.second.kind == IoRequest::Kind::zero && (!target || target->created_index <= vdi.created_index);
+    };
+    change.only_tidies =
+        (change.covers & blocks_of(trimmed_[object])).none() || std::ranges::none_of(requests_, may_be_its_trim);
     known.held.reset();
     return;
   }
