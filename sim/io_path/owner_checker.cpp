@@ -6,19 +6,32 @@
 
 namespace sd::sim::io_path {
 
-void OwnerChecker::on_submitted(const Host&, std::uint64_t ticket, const IoRequest& request) {
-  if (request.kind == IoRequest::Kind::read) client_reads_[ticket] = {request.vid, request.created_index};
+void OwnerChecker::on_submitted(const Host& at, std::uint64_t ticket, const IoRequest& request) {
+  if (request.kind == IoRequest::Kind::read)
+    client_reads_[ticket] = {at.id, request.vid, request.created_index, request.offset};
 }
 
 void OwnerChecker::on_answered(const Host& at, const IoDone& done) {
   const auto read = client_reads_.extract(done.ticket);
   if (!read || done.status != Status::ok) return;
-  const auto [vid, known_as] = read.mapped();
+  const auto [gateway, vid, known_as, offset] = read.mapped();
   if (const cluster::Vdi* vdi = at.state.find(vid); vdi && vdi->hidden && vdi->known_as == known_as)
     context_.fail(at.name() + " lets a client read a deleted snapshot");
 }
 
+// The reply of an owner that knows of no deletion may arrive after the gateway has learned of one.
+void OwnerChecker::on_forwarded_reply(const Host& owner, NodeId gateway, const peer::GatewayReply& reply) {
+  const auto read = forwarded_reads_.find({gateway, reply.id});
+  if (read == forwarded_reads_.end() || reply.status != Status::ok || owner.state.hidden().contains(read->second.vid))
+    return;
+  std::erase_if(client_reads_, [&](const auto& each) { return each.second == read->second; });
+}
+
 void OwnerChecker::on_sent(const Host& from, const Packet& packet) {
+  if (const auto* read = std::get_if<peer::GatewayRequest>(&packet.message))
+    if (read->op == peer::GatewayRequest::Op::read)
+      forwarded_reads_[{from.id, read->id}] = {from.id, read->vid, read->created_index, read->offset};
+  if (const auto* reply = std::get_if<peer::GatewayReply>(&packet.message)) on_forwarded_reply(from, packet.to, *reply);
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (!request) return;
   if (request->asker == peer::Asker::collector && request->op == ObjectOp::collect) check_collection(from, *request);

@@ -1,6 +1,6 @@
 // Checks what owners and collectors send, so that no further fault is needed to show a mistake:
 // - One node at a time serves a VDI. A read needs a lease, and waits for overlapping writes.
-// - A client's read does not succeed at a node that knows that its snapshot is deleted.
+// - A client's read does not succeed if both its node and the owner know that its snapshot is deleted.
 // - A version names one write. It goes to no fewer replicas than the minimum, and a guest's never to a sealed snapshot.
 // - A guest's write that all its replicas have taken is not applied again, unless they may have lost it, or
 //   the format level lets background jobs discard its record.
@@ -22,6 +22,12 @@ class OwnerChecker final : public Observer {
     std::size_t minimum = 0;
     bool peered = false;  // since it was sent
   };
+  struct Read {
+    NodeId gateway = 0;
+    Vid vid = 0;
+    std::uint64_t known_as = 0, offset = 0;
+    friend bool operator==(const Read&, const Read&) = default;
+  };
 
   void on_submitted(const Host& at, std::uint64_t ticket, const IoRequest& request) override;
   void on_answered(const Host& at, const IoDone& done) override;
@@ -29,6 +35,7 @@ class OwnerChecker final : public Observer {
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_stopped(const Host& at, bool power) override;
   void on_committed(const cluster::CommandBody& command) override;
+  void on_forwarded_reply(const Host& owner, NodeId gateway, const peer::GatewayReply& reply);
   void check_read(const Host& from, NodeId to, const peer::ObjectRequest& request);
   void check_write(const Host& from, NodeId to, const peer::ObjectRequest& request);
   void check_collection(const Host& from, const peer::ObjectRequest& request);
@@ -36,9 +43,10 @@ class OwnerChecker final : public Observer {
   Context& context_;
   Cluster& cluster_;
   std::map<Oid, std::map<Version, Write>> writes_;
-  std::map<std::pair<Origin, std::uint32_t>, const Write*> attempts_;    // the last for each object, since a power loss
-  std::set<std::tuple<Oid, std::uint64_t, std::uint64_t>> reads_;        // with generation and id
-  std::map<std::uint64_t, std::pair<Vid, std::uint64_t>> client_reads_;  // by ticket: the VDI and its `known_as`
+  std::map<std::pair<Origin, std::uint32_t>, const Write*> attempts_;  // the last for each object, since a power loss
+  std::set<std::tuple<Oid, std::uint64_t, std::uint64_t>> reads_;      // with generation and id
+  std::map<std::uint64_t, Read> client_reads_;                         // by ticket
+  std::map<std::pair<NodeId, std::uint64_t>, Read> forwarded_reads_;   // by gateway and id
 };
 
 }  // namespace sd::sim::io_path
