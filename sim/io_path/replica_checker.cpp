@@ -103,7 +103,8 @@ void ReplicaChecker::note_pull(const Host& at, const peer::ObjectRequest& reques
 void ReplicaChecker::check_fetch(const Host& from, const Packet& packet, const peer::ObjectRequest& request) {
   const auto pull = pulls_[from.id].find(request.oid);
   if (pull == pulls_[from.id].end()) return;
-  if (request.op == ObjectOp::fetch_info && pull->second.need_durable_source && !request.fua)
+  const bool is_current = request.generation == from.state.generation(request.vid);  // else it stores nothing
+  if (request.op == ObjectOp::fetch_info && pull->second.need_durable_source && is_current && !request.fua)
     context_.fail(from.name() + " replaces a current copy with data that may be volatile: " + describe(packet));
   if (request.op == ObjectOp::fetch && pull->second.have_no_space && from.member.is_tight())
     context_.fail(from.name() + " takes its reserve for a new copy: " + describe(packet));
