@@ -148,6 +148,7 @@ class World {
   Decisions& decisions;
   const Config config;
   bool crowds_drives = config.crowds_drives;  // a caller that ends the faults itself clears it
+  FaultSet faults_of_caller = 0;              // those that it injects itself, besides Config::faults
 
  private:
   void watch_circumstances();

@@ -122,7 +122,7 @@ bool Injector::can_spare_a_copy() const {
   // The log does not show which copies these have cost.
   constexpr FaultSet unlogged = damaging_faults | bits(FaultClass::full, FaultClass::tight);
   const cluster::State& state = world.newest_state();
-  if (state.level < ranges_level || (config.faults & unlogged) != 0 ||
+  if (state.level < ranges_level || ((config.faults | world.faults_of_caller) & unlogged) != 0 ||
       any_active(bits(FaultClass::disk_loss, FaultClass::lose_majority, FaultClass::old_image, FaultClass::relay)))
     return false;
   auto up = std::ranges::count_if(state.members, [](const auto& each) { return each.second.up; });

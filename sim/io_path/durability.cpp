@@ -251,6 +251,7 @@ void DurabilityChecker::on_replied(const Host& at, const Arrival& arrival, const
     const bool replaced = here && write.oid == request.oid && (request.op == ObjectOp::exclude || request.drop) &&
                           write.version <= request.version;
     if (write.acknowledged == 0 && (flushed || decided)) doubt(write);
+    if (write.acknowledged != 0 && flushed) write.change->has_durable_copy = true;
     return flushed || decided || replaced;
   });
 }
@@ -421,6 +422,7 @@ void DurabilityChecker::expect_durable(const cluster::State& state, const char* 
     if (!vdi || vdi->deleting || write.generation < vdi->created_index || write.generation > state.generation_of(*vdi))
       continue;
     if ((!write.member_stopped && !is_acting(state, *vdi, write.oid, write.member)) || is_superseded(write)) continue;
+    if (write.member_stopped && !write.oid.is_data() && write.change->has_durable_copy) continue;
     fail(std::string(step) + " relies on " + (write.of_guest ? "a guest's" : "the owner's") + " write to object " +
          to_string(write.oid) + " at " + std::to_string(write.offset) + "+" + std::to_string(write.length) +
          ", which is " + (write.acknowledged == 0 ? "in flight" : "not flushed") + " at " +

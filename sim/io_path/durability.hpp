@@ -20,7 +20,7 @@
 //
 // A flush skips members that have stopped. Their volatile writes count against a step until the object has been peered
 // again, except for SealVdi and MarkClean, which promise no more than a guest's flush does. That only must not leave a
-// write on stopped members alone.
+// write on stopped members alone. The same holds for an index entry, because a cached index is not peered again.
 //
 // Not checked: whether a member's flush really syncs (replica_checker.hpp), copies made by recovery, and writes that a
 // member has refused.
@@ -44,6 +44,7 @@ class DurabilityChecker final : public Observer {
     Pieces completes = 0;      // of an index entry, after a copy
     bool failed = false;       // for lack of space, or on a damaged block
     bool only_tidies = false;  // a tombstone for an object that was empty already
+    bool has_durable_copy = false;
     Origin origin;
     std::uint64_t sent_at = 0;      // ticket of the latest guest request at that time
     std::uint64_t promised_at = 0;  // likewise, when its guest got the reply; 0: it has not

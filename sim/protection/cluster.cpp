@@ -155,6 +155,7 @@ void Cluster::fill_drives() {
   const cluster::Vdi* vdi = state().find(context_.plan.mirrored.front());
   if (full_ || (vdi && !vdi->read_only)) return;
   world.trace("faults", "all drives are full");
+  world.faults_of_caller |= bit(FaultClass::full);
   set_free_space(world.nodes.front()->options().reserve_bytes - context_.below(256u << 10));
   context_.after(seconds(1) + context_.below(seconds(4)), [this] { set_free_space({}); });
 }
