@@ -62,8 +62,8 @@ bool Context::is_newer_than_lost_drives(Vid vid) const {
 static bool was_clean_alone_since_losses(const Context& context, const cluster::Placement::Period& clean, Oid oid) {
   const std::size_t copies = context.redundancy(oid).size();
   const Incarnation then = clean.incarnation(context.self);
-  return clean.ring.locate(oid, copies).size() > 1 && clean.acting(oid, copies) == ActingSet{context.self} &&
-         then != cluster::RingMember::assumed && starts_of(then) > starts_of(context.store.missing_alone()) &&
+  return copies > 1 && clean.acting(oid, copies) == ActingSet{context.self} && then != cluster::RingMember::assumed &&
+         starts_of(then) > starts_of(context.store.missing_alone()) &&
          clean.record.log_index > *context.store.missing_since() && !SD_BUG(restart_renews_drive_loss);
 }
 

@@ -76,11 +76,12 @@ class Members {
   void set_level(Level level) { state_.level = level; }
   void admit_owner() { state_.members[owner].up = true; }  // from ranges_level on, its requests need that
   void set_size(std::uint64_t size) { state_.vdis.at(1).size = size; }
+  void set_copies(std::uint8_t copies) { state_.vdis.at(1).copies = copies; }
   void begin_generation() { ++state_.vdis.at(1).owner_index; }
   // Puts all members on the ring, each with a copy of the object. Their order there.
-  ActingSet place() {
+  ActingSet place(Incarnation incarnation = 1) {
     for (const auto& [id, member] : members_)
-      state_.epochs.back().members.push_back({id, 1, static_cast<std::uint32_t>(id), 8, true});
+      state_.epochs.back().members.push_back({id, incarnation, static_cast<std::uint32_t>(id), 8, true});
     state_.vdis.at(1).copies = static_cast<std::uint8_t>(members_.size());
     placement_.follow(state_);
     return placement_.of(cluster::default_pool).acting(oid, members_.size());

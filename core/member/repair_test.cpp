@@ -84,6 +84,21 @@ TEST(LostDisk, WhatWasPerhapsThereIsNoCopyInsteadOfNothing) {
 #endif
 }
 
+// The node was alone on the ring when the object was last clean, and has restarted since.
+TEST(LostDisk, ARedundantOneWasLostBeforeTheNodeWasAlone) {
+  const auto may_have_lost = [](std::uint8_t copies) {
+    Members m(1);
+    m.place(1ull << 32);
+    m.set_copies(copies);
+    m.disks(1).miss(0);
+    ObjectRequest request;
+    request.op = ObjectRequest::Op::query;
+    return m.ask(1, request).incomplete;
+  };
+  EXPECT_TRUE(may_have_lost(1));
+  expect_only_bug_breaks(SimBug::restart_renews_drive_loss, [&] { return !may_have_lost(2); });
+}
+
 ObjectRequest pull_from(NodeId source, std::vector<NodeId> helpers) {
   ObjectRequest request;
   request.op = ObjectRequest::Op::pull;
