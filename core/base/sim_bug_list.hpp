@@ -192,6 +192,9 @@
   X(salvage_skips_remains, "a salvage ignores the remains that the drive holds of an earlier loss")                   \
   X(excluded_copy_is_lost, "after a loss, recovery overwrites the blocks that an excluded replica has kept")          \
   X(first_write_meets_return, "the first write to a lost entry overwrites a copy that has returned while it waited")  \
+  X(known_object_is_named, "a write skips the index entry of an object that a failed copy has left behind")           \
+  X(load_outlives_change, "an index page is used although one of its entries changed while it was being loaded")      \
+  X(pull_beside_unsynced_copy, "the last older copy is overwritten before another replica has synced its new one")    \
   X(zeros_need_index, "only the index shows that erasure-coded zeros hide a snapshot's data")                         \
   X(drop_doubted_object, "a deleted snapshot drops an empty object although its index may have lost a trim")          \
   X(release_refilled, "a deleted snapshot is released although lost data has come back to it")                        \

@@ -303,7 +303,7 @@ Next Peering::pull_or_establish() {
 
 // What a member held is no copy any more while it copies another. If all did so at one time, and the only one who has
 // the winner were lost for good, nothing would be left of the object. So the one with the newest older copy waits until
-// another has the winner.
+// another has the winner, and has flushed it.
 void Peering::keep_one_back() {
   if (object_.redundancy.coded() || laggards_.size() < 2 || SD_BUG(pull_all_at_once)) return;
   const Answer* best = nullptr;
@@ -321,11 +321,13 @@ void Peering::keep_one_back() {
   take(laggards_, kept_back_);
 }
 
+Next Peering::pull_kept_back() {
+  pull({std::exchange(kept_back_, 0)});
+  return {};
+}
+
 Next Peering::on_pulled() {
-  if (const NodeId last = std::exchange(kept_back_, 0); last != 0) {
-    pull({last});
-    return {};
-  }
+  if (kept_back_ != 0) return SD_BUG(pull_beside_unsynced_copy) ? pull_kept_back() : flush(Stage::securing);
   if (without_room_.empty()) return establish();
   return may_exclude_ ? on_no_space() : serve_reads_only();
 }

@@ -125,6 +125,7 @@ class Peering {
   peer::ObjectRequest set_aside_request() const;
   Next on_set_aside_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
   void keep_one_back();
+  Next pull_kept_back();
   Next on_pulled();
   Next pull_or_establish();
   void pull(const ActingSet& laggards);

@@ -155,7 +155,7 @@ Next Peering::on_flush_reply(Op& op, NodeId from, const Reply& reply) {
   if (reply.status != Status::ok) return {};  // retried
   take(op.waiting_for, from);
   if (!op.waiting_for.empty()) return {};
-  if (stage_ == Stage::securing) return exclude();
+  if (stage_ == Stage::securing) return kept_back_ != 0 ? pull_kept_back() : exclude();
   context_.shortfall.set(context_.now, object_.oid, {});
   // No reply is awaited: a replica that still needs the space reports its copy again.
   for (const auto& [member, version] : surplus_) {

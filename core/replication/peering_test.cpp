@@ -1,83 +1,58 @@
-#include <gtest/gtest.h>
-
-#include "core/cluster/some_members.hpp"
-#include "core/replication/object_log.hpp"
+#include "core/base/planted_bug_test.hpp"
+#include "core/replication/peering_bench_test.hpp"
 
 namespace sd::replication {
-namespace peering_loss_test {
+namespace peering_test {
 
-// A 2:1 object has continued after a loss. Nodes 1 and 2 have its current strips.
-class PeeringLossTest : public ::testing::Test, private OpOwner {
- protected:
-  PeeringLossTest() {
-    apply(cluster::Format{1, 3, true, 0});
-    state_.level = disasters_level;
-    apply(cluster::CreateVdi{.name = "a", .size = limits::object_size, .policy = Redundancy{2, 1}.policy()});
-    vid_ = state_.find("a")->vid;
-    apply(cluster::TakeOwnership{vid_, 1, 1, 0});
-  }
-  [[nodiscard]] peer::ObjectReply strip_at(std::uint64_t sequence) const {
-    peer::ObjectReply reply;
-    reply.version = {Version::generation_of(state_.applied, 0), sequence};
-    reply.generation = state_.applied;
-    reply.exists = true;
+using peering_bench_test::PeeringBench;
+
+// A 2:1 object has continued after a loss. Nodes 1 and 2 have its current strips, at sequence 2. Returns whether
+// peering asks node 3 to set its copies aside. Its strip is a marker if `sequence` is 0.
+bool sets_aside(std::uint64_t sequence, bool is_fillable = true) {
+  PeeringBench bench({2, 1});
+  LossNote note;
+  note.fillable[0] = is_fillable;
+  note.since = is_fillable ? bench.generation() : 0;
+  bench.reply_to_all([&](NodeId node) {
+    peer::ObjectReply reply = bench.copy_at(node == 3 ? sequence : 2);
+    reply.strip = static_cast<std::uint8_t>(node);
+    reply.incomplete = reply.version.sequence == 0;
+    if (reply.incomplete)
+      reply.digest = peer::ObjectReply::digest_of_zeros;
+    else
+      reply.note = note.encode();
     return reply;
-  }
-
-  // Whether peering asks node 3 to set its copies aside.
-  bool sets_aside(const peer::ObjectReply& of_third, bool is_fillable = true) {
-    Context context{1, vid_, pool_, state_, placement_, Limits{}, *this};
-    std::vector<std::pair<NodeId, peer::ObjectRequest>> requests;
-    std::vector<std::string> notices;
-    context.requests = &requests;
-    context.notices = &notices;
-    context.generation = state_.applied;
-    context.data_redundancy = {2, 1};
-    context.code.emplace(ec::EcPolicy{2, 1});
-    ObjectLog log(context);
-    LossNote note;
-    note.fillable[0] = is_fillable;
-    note.since = is_fillable ? state_.applied : 0;
-    Op read;
-    read.kind = Op::Kind::read;
-    read.length = limits::block_size;
-    log.enqueue(log.get(Oid::data(vid_, 0)), context.ops.insert(std::move(read)));
-    for (const auto& [node, query] : std::exchange(requests, {})) {
-      peer::ObjectReply reply = node == 3 ? of_third : strip_at(2);
-      if (!reply.incomplete) reply.note = note.encode();
-      reply.strip = static_cast<std::uint8_t>(node);
-      log.on_reply(query.id, *context.ops.find(query.id), node, std::move(reply));
-    }
-    EXPECT_FALSE(requests.empty());
-    return std::ranges::any_of(requests, [](const auto& each) {
-      return each.first == 3 && each.second.op == peer::ObjectRequest::Op::set_aside;
-    });
-  }
-
- private:
-  void finish(std::uint64_t /*op*/, Status /*status*/, Payload&& /*data*/) override {}
-  void restored(Oid /*oid*/) override {}
-  void apply(cluster::CommandBody body) {
-    state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)});
-    placement_.follow(state_);
-  }
-
-  BufferPool pool_;
-  cluster::State state_ = cluster::testing::some_members(3);
-  cluster::Placement placement_;
-  Vid vid_ = 0;
-};
-
-// A drive that was taken back can add a strip from before the loss, which the node's reply does not show.
-TEST_F(PeeringLossTest, ANodeSetsItsOtherStripsAsideBeforeItRebuildsOne) {
-  peer::ObjectReply marker = strip_at(0);
-  marker.incomplete = true;
-  marker.digest = peer::ObjectReply::digest_of_zeros;
-  EXPECT_TRUE(sets_aside(marker));
-  EXPECT_TRUE(sets_aside(strip_at(1)));
-  EXPECT_FALSE(sets_aside(strip_at(2)));
-  EXPECT_FALSE(sets_aside(marker, false));
+  });
+  EXPECT_FALSE(bench.requests().empty());
+  return std::ranges::any_of(bench.requests(), [](const auto& each) {
+    return each.first == 3 && each.second.op == peer::ObjectRequest::Op::set_aside;
+  });
 }
 
-}  // namespace peering_loss_test
+// A drive that was taken back can add a strip from before the loss, which the node's reply does not show.
+TEST(Peering, ANodeSetsItsOtherStripsAsideBeforeItRebuildsOne) {
+  EXPECT_TRUE(sets_aside(0));
+  EXPECT_TRUE(sets_aside(1));
+  EXPECT_FALSE(sets_aside(2));
+  EXPECT_FALSE(sets_aside(0, false));
+}
+
+TEST(Peering, TheLastOlderCopyIsOverwrittenOnlyWhenANewCopyIsDurable) {
+  expect_only_bug_breaks(SimBug::pull_beside_unsynced_copy, [] {
+    PeeringBench bench({1, 2});
+    const auto is_asked = [&](NodeId node, peer::ObjectRequest::Op op) {
+      return std::ranges::any_of(bench.requests(),
+                                 [&](const auto& each) { return each.first == node && each.second.op == op; });
+    };
+    const auto succeed = [&](NodeId) { return bench.copy_at(3); };
+    bench.reply_to_all([&](NodeId node) { return bench.copy_at(node); });
+    EXPECT_TRUE(is_asked(1, peer::ObjectRequest::Op::pull));
+    bench.reply_to_all(succeed);
+    if (!is_asked(1, peer::ObjectRequest::Op::flush) || is_asked(2, peer::ObjectRequest::Op::pull)) return false;
+    bench.reply_to_all(succeed);
+    return is_asked(2, peer::ObjectRequest::Op::pull);
+  });
+}
+
+}  // namespace peering_test
 }  // namespace sd::replication

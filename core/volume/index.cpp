@@ -26,7 +26,7 @@ void write_zeros_instead(Op& trim, BufferPool& pool) {
 }  // namespace
 
 bool Index::load(std::uint32_t page) {
-  if (ancestors_.is_outdated(page)) map_.forget(page);
+  if (ancestors_.is_outdated(page) && map_.loaded(page)) map_.forget(page);  // a load checks the ancestors itself
   if (map_.begin_load(page)) {
     const auto place = ObjectMap::place_of_page(page);
     Op op;
@@ -60,9 +60,6 @@ bool Index::on_page(std::uint32_t page, Status status, const Payload& block) {
     page_failed(page, status == Status::ok ? Status::damaged : status);
     return false;
   }
-  has_tombstones_ |= std::ranges::find(entries, ObjectMap::tombstone_of(context_.vid)) != entries.end();
-  has_tombstones_ |= std::ranges::any_of(entries, &ObjectMap::Object::lost);
-  has_tombstones_ |= std::ranges::any_of(entries, &ObjectMap::Object::doubted);
   if (ancestors_.ask_owners(page))
     half_loaded_[page] = std::move(entries);
   else
@@ -113,6 +110,7 @@ void Index::page_failed(std::uint32_t page, Status status) {
 
 void Index::page_loaded(std::uint32_t page, std::vector<ObjectMap::Object> objects) {
   const auto waiting = map_.on_loaded(page, std::move(objects));
+  if (!map_.loaded(page)) load(page);
   for (const std::uint64_t id : waiting.operations) waiters_.admit(id);
   for (const std::uint64_t io : waiting.requests) waiters_.answer_map(io);
 }
@@ -294,7 +292,6 @@ void Index::begin_drop(std::uint32_t index, const Drop& drop) {
   if (drop.of < Drop::Of::shared && !objects_.forget(Oid::data(context_.vid, index)))
     return end_drop(index, drop, Status::busy);
   dropping_.emplace(index, drop);
-  has_tombstones_ |= drop.of != Drop::Of::unused && drop.after != ObjectMap::Object{};
   write_to_index(index, drop.after, Op::Cause::Purpose::drop_entry);
 }
 
@@ -378,7 +375,7 @@ void Index::on_serving() {
 // Else nobody might want the object again, and its copy would lie there, named by no index.
 void Index::enter_again() {
   const auto index = copies_.due_entry();
-  if (!index) return;
+  if (!index || map_.loading(ObjectMap::page_of(*index))) return;  // failed retries would keep a load from ending
   const bool is_too_late = copies_.is_too_late(*index);
   if (is_too_late && !load(ObjectMap::page_of(*index))) return;
   map_.begin_write(*index);

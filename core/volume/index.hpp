@@ -61,8 +61,6 @@ class Index final : private CopyUps::Host {
   void avoid_copy(replication::Op& op) const;
   // For a write that is about to run: marks its blocks of zeros in the object's note, if a rebuilt index needs that.
   void pin_zeros(replication::Op& op) const;
-  // True if every object that the ObjectLog knows is the VDI's own, whole and named by the index.
-  bool names_all_known() const { return !ancestors_.any() && !has_tombstones_; }
   // Of the range within this object: the pieces that are an ancestor's, who is source().
   Pieces shared(std::uint32_t index, std::uint32_t offset, std::uint32_t length) const;
   Vid source(std::uint32_t index) const;
@@ -166,7 +164,6 @@ class Index final : private CopyUps::Host {
   ObjectMap map_;
   std::map<std::uint32_t, std::vector<ObjectMap::Object>> half_loaded_;  // pages that wait for what ancestors have
   std::map<std::uint32_t, Drop> dropping_;
-  bool has_tombstones_ = false;  // or lost or doubted entries; of its own, among those that were loaded or written
   Clearings clearings_;
   FootprintKeeper footprint_;
   CopyUps copies_;

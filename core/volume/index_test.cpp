@@ -100,6 +100,32 @@ TEST(IndexEntries, ADeletedSnapshotGivesUpOneThatFailed) {
   expect_only_bug_breaks(SimBug::late_entry_undoes_trim, [] { return !retries_entry_of_snapshot(true); });
 }
 
+TEST(IndexEntries, OneThatFailedBeforeAFlatteningIsWrittenBeforeTheNextWrite) {
+  expect_only_bug_breaks(SimBug::known_object_is_named, [] {
+    SparseDisk disk(ranges_level);
+    disk.snapshot("base");
+    disk.follow_snapshot();
+    disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+      if (request.op == peer::ObjectRequest::Op::write && !request.oid.is_data()) reply.status = Status::no_space;
+      return true;
+    };
+    EXPECT_EQ(disk.ask(IoRequest::Kind::write, 0, limits::block_size), Status::no_space);
+    disk.before_reply = {};
+    disk.apply(cluster::UnshareVdi{disk.state().find("a")->disk(), limits::max_vdi_size, 0});
+    EXPECT_EQ(disk.state().find("a")->parent, 0u);
+    cluster::Member small = *disk.state().member(3);
+    small.id = small.address.port = 4;
+    small.vnodes = 1;
+    small.newest = ranges_level;
+    disk.apply(cluster::Join{small});  // a new generation, with the same replicas
+    EXPECT_EQ(disk.state().generation(disk.vid()), disk.state().applied);
+    disk.write(0);
+    disk.restart();
+    EXPECT_EQ(disk.ask(IoRequest::Kind::map, 0, 1), Status::ok);
+    return disk.last_payload().front().data()[0] != std::byte{0};
+  });
+}
+
 // Collectors remove its copies in the next generation, so that too few may be left for a peering.
 TEST(IndexEntries, AnInterruptedFirstCopyBeginsAgainWithoutPeering) {
   expect_only_bug_breaks(SimBug::first_write_meets_return, [] {

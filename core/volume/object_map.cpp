@@ -5,6 +5,7 @@
 
 #include "core/base/assert.hpp"
 #include "core/base/fields.hpp"
+#include "core/base/sim_bug.hpp"
 
 namespace sd {
 
@@ -28,6 +29,11 @@ bool ObjectMap::begin_load(std::uint32_t number) {
 bool ObjectMap::loaded(std::uint32_t page) const {
   const auto at = pages_.find(page);
   return at != pages_.end() && at->second.loaded;
+}
+
+bool ObjectMap::loading(std::uint32_t page) const {
+  const auto at = pages_.find(page);
+  return at != pages_.end() && at->second.loading;
 }
 
 bool ObjectMap::want(std::uint32_t page) { return pages_[page].loaded; }
@@ -100,11 +106,12 @@ std::vector<Vid> ObjectMap::decode_owners(const Payload& answer) {
 
 ObjectMap::Waiters ObjectMap::on_loaded(std::uint32_t number, std::vector<Object> objects) {
   Page& page = pages_[number];
+  page.loading = false;
+  const auto written = std::exchange(page.written, {});
+  if (std::exchange(page.outdated, false)) return {};
   page.owners.clear();
   page.lacks.clear();
   page.loaded = true;
-  page.loading = false;
-  const auto written = std::exchange(page.written, {});
   for (std::uint32_t i = 0; i < objects.size(); ++i)
     if (objects[i] != Object{}) set(page, i, objects[i]);
   for (const auto& [index, object] : written) set(page, index, object);
@@ -142,7 +149,10 @@ std::vector<std::vector<std::uint64_t>> ObjectMap::take_waiters_of_loaded() {
 }
 
 void ObjectMap::forget(std::uint32_t number) {
-  if (const auto at = pages_.find(number); at != pages_.end()) at->second.loaded = false;
+  const auto at = pages_.find(number);
+  if (at == pages_.end()) return;
+  at->second.loaded = false;
+  at->second.outdated = at->second.loading && !SD_BUG(load_outlives_change);
 }
 
 void ObjectMap::trim(std::size_t most) {

@@ -83,10 +83,11 @@ class ObjectMap {
   // --- Loading
   // True if the caller has to read this page now; it counts as loading from then on.
   bool begin_load(std::uint32_t page);
+  bool loading(std::uint32_t page) const;
   bool loaded(std::uint32_t page) const;
   // Likewise; if it is not, `unknown_pages` names it from now on until it is loading.
   bool want(std::uint32_t page);
-  // `objects`: all of the page.
+  // `objects`: all of the page. If it was forgotten meanwhile, it stays unloaded and keeps its waiters.
   Waiters on_loaded(std::uint32_t page, std::vector<Object> objects);
   // Of a page of the index of `vid` as it is stored. What ancestors have is not known yet.
   static std::vector<Object> entries_of(const Payload& block, Vid vid);
@@ -109,7 +110,7 @@ class ObjectMap {
   // The node may serve again: the operations that waited for loaded pages, taken out page by page in ascending order.
   std::vector<std::vector<std::uint64_t>> take_waiters_of_loaded();
 
-  // What is loaded may have changed: it is read again when it is wanted.
+  // The page may have changed: what is loaded, or is being loaded, is read again when it is wanted.
   void forget(std::uint32_t page);
   // Forgets pages that nobody waits for, until no more than so many are left.
   void trim(std::size_t most);
@@ -141,6 +142,7 @@ class ObjectMap {
   };
   struct Page {
     bool loaded = false, loading = false;
+    bool outdated = false;                                  // the load in flight
     std::vector<Vid> owners;                                // one for each entry; empty: all are 0
     std::vector<Lack> lacks;                                // likewise; empty: nothing is missing anywhere
     std::vector<std::pair<std::uint32_t, Object>> written;  // while loading: what is read may be from before that

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/planted_bug_test.hpp"
+
 #include "core/base/codec.hpp"
 
 namespace sd {
@@ -135,6 +137,18 @@ TEST(ObjectMap, KnowsWhatAnObjectLacks) {
   map.begin_write(9, 2);
   map.on_written(9, {7});
   EXPECT_EQ(map.object(9), ObjectMap::Object{7});
+}
+
+TEST(ObjectMap, APageThatIsForgottenWhileItLoadsIsReadAgain) {
+  expect_only_bug_breaks(SimBug::load_outlives_change, [] {
+    const std::vector<ObjectMap::Object> before(ObjectMap::page_entries), after(ObjectMap::page_entries, {5});
+    ObjectMap map;
+    map.begin_load(0);
+    map.wait(0, 7);
+    map.forget(0);
+    const bool waits = map.on_loaded(0, before).operations.empty() && map.begin_load(0);
+    return waits && map.on_loaded(0, after).operations.size() == 1 && map.owner(0) == 5;
+  });
 }
 
 TEST(Pieces, OfRanges) {

@@ -302,13 +302,9 @@ void Volume::admit(std::uint64_t id) {
     finish(id, Status::ok, {});
     return;
   }
-  // What is known of an object that is still shared with an ancestor, or was removed, is a copy in the making.
-  if (replication::Object* known =
-          op.kind != Op::Kind::create && index_.names_all_known() && !index_.copies().has(index) ? objects_.find(oid)
-                                                                                                 : nullptr) {
-    objects_.enqueue(*known, id);
-    return;
-  }
+  // Only the index tells whether an object exists. The ObjectLog also knows abandoned copies and orphans.
+  if (SD_BUG(known_object_is_named) && !ancestors_.any() && !index_.copies().has(index) && objects_.find(oid))
+    return objects_.enqueue(objects_.get(oid), id);
   const std::uint32_t page = ObjectMap::page_of(index);
   if (!index_.load(page)) {
     index_.wait(page, id);

@@ -1,0 +1,65 @@
+// For tests of peering: an owner that reads one object of a VDI on three nodes. The test replies for the replicas.
+#pragma once
+#include <gtest/gtest.h>
+
+#include "core/cluster/some_members.hpp"
+#include "core/replication/object_log.hpp"
+
+namespace sd::replication::peering_bench_test {
+
+class PeeringBench final : private OpOwner {
+ public:
+  using Requests = std::vector<std::pair<NodeId, peer::ObjectRequest>>;
+
+  explicit PeeringBench(Redundancy redundancy) {
+    apply(cluster::Format{1, 3, true, 0});
+    state_.level = disasters_level;
+    apply(cluster::CreateVdi{.name = "a", .size = limits::object_size, .policy = redundancy.policy()});
+    const Vid vid = state_.find("a")->vid;
+    apply(cluster::TakeOwnership{vid, 1, 1, 0});
+    context_.reset(new Context{1, vid, pool_, state_, placement_, Limits{}, *this});
+    context_->requests = &requests_;
+    context_->notices = &notices_;
+    context_->generation = generation();
+    context_->data_redundancy = redundancy;
+    if (redundancy.coded()) context_->code.emplace(ec::policy_of(redundancy));
+    log_.emplace(*context_);
+    Op read;
+    read.kind = Op::Kind::read;
+    read.length = limits::block_size;
+    log_->enqueue(log_->get(Oid::data(vid, 0)), context_->ops.insert(std::move(read)));
+  }
+
+  [[nodiscard]] std::uint64_t generation() const { return state_.applied; }
+  [[nodiscard]] peer::ObjectReply copy_at(std::uint64_t sequence) const {
+    peer::ObjectReply reply;
+    reply.version = {Version::generation_of(generation(), 0), sequence};
+    reply.generation = generation();
+    reply.exists = true;
+    return reply;
+  }
+  // Those that have no reply yet.
+  [[nodiscard]] const Requests& requests() const { return requests_; }
+  void reply_to_all(const std::function<peer::ObjectReply(NodeId)>& reply_of) {
+    for (const auto& [node, request] : std::exchange(requests_, {}))
+      log_->on_reply(request.id, *context_->ops.find(request.id), node, reply_of(node));
+  }
+
+ private:
+  void finish(std::uint64_t /*op*/, Status /*status*/, Payload&& /*data*/) override {}
+  void restored(Oid /*oid*/) override {}
+  void apply(cluster::CommandBody body) {
+    state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)});
+    placement_.follow(state_);
+  }
+
+  BufferPool pool_;
+  cluster::State state_ = cluster::testing::some_members(3);
+  cluster::Placement placement_;
+  Requests requests_;
+  std::vector<std::string> notices_;
+  std::unique_ptr<Context> context_;
+  std::optional<ObjectLog> log_;
+};
+
+}  // namespace sd::replication::peering_bench_test
