@@ -13,6 +13,8 @@ namespace sd::replication {
 
 class ResendBackoff {
  public:
+  static constexpr Time longest() { return shortest << max_doublings; }
+
   // True if the write is to be sent again now.
   bool take_turn(Time now, Op& op) const {
     const bool congested = std::ranges::find(op.waiting_for, replica_) != op.waiting_for.end();

@@ -53,8 +53,10 @@ void Network::send(Packet&& packet, const std::string& kind) {
   const bool jammed = context_.now < jam_.until && (packet.to == jam_.to || jam_.to == 0) && kind == jam_.kind;
   if (packet.to == slow_ && !context_.calm) packet.not_before = context_.now + 1;
   if (jammed) packet.not_before = jam_.until;
-  if ((jammed && jam_.loses) || strikes(plan.losses, 0))
+  if ((jammed && jam_.loses) || strikes(plan.losses, 0)) {
+    last_loss_ = context_.now;
     return context_.trace("net", [&] { return "lost: " + describe(packet); });
+  }
   if (strikes(plan.repeats, 8))
     packets_.emplace_back(packet).not_before = context_.one_in(3) ? 0 : context_.now + context_.some_time(seconds(10));
   if (strikes(plan.delays, 16)) packet.not_before = context_.now + context_.some_time(seconds(6));

@@ -41,6 +41,7 @@ class Network {
   void drop(const std::function<bool(const Packet&)>& lost) { std::erase_if(packets_, lost); }
   void hold(NodeId node, Time until, bool outgoing_too);
   void release_delayed();
+  [[nodiscard]] Time last_loss() const { return last_loss_; }  // of a single message; 0: none
 
  private:
   struct Held {
@@ -56,6 +57,7 @@ class Network {
 
   Context& context_;
   Jam jam_;
+  Time last_loss_ = 0;
   Rarity rarity_;
   NodeId slow_ = 0;                                    // its messages wait for the next tick
   const std::uint64_t salt_ = context_.random.next();  // picks the kinds

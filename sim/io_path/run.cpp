@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/replication/resend_backoff.hpp"
 #include "sim/branching.hpp"
 #include "sim/io_path/copies.hpp"
 #include "sim/io_path/durability.hpp"
@@ -93,13 +94,19 @@ class Run {
       if (!at.state.hidden().empty()) return !at.gateway->reclaimed();
       return !may_lose_blocks && at.gateway->next_deadline() != never;
     };
+    const auto may_resend = [&] {
+      const Time loss = cluster_.network.last_loss();
+      return loss != 0 && context_.now <= loss + replication::ResendBackoff::longest();
+    };
     unsigned quiet = 0;
     const bool rests = await([&] {
       std::string what = unfinished();
-      if (what.empty() && (!cluster_.is_idle() || std::ranges::any_of(cluster_.hosts, works)))
+      const bool ignores_timers = may_lose_blocks || !cluster_.state().hidden().empty();
+      if (what.empty() &&
+          (!cluster_.is_idle() || std::ranges::any_of(cluster_.hosts, works) || (ignores_timers && may_resend())))
         what = "a node still works";
       quiet = what.empty() ? quiet + 1 : 0;
-      const unsigned enough = may_lose_blocks || !cluster_.state().hidden().empty() ? 20 : 4;
+      const unsigned enough = ignores_timers ? 20 : 4;
       return what.empty() && quiet < enough ? "work begins again and again" : what;
     });
     if (rests) copies_.compare_all(!context_.plan.damage);
