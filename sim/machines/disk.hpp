@@ -102,6 +102,7 @@ class SimDisk {
   bool flip_bit(FileKind kind);
   // A bit of the stored page at this place. False if there is none.
   bool flip_bit_at(FileId file, std::uint64_t offset);
+  bool stores(FileId file, std::uint64_t offset) { return stored_page(file, offset) != nullptr; }
   // Other bytes in stored pages, as if they had been written. False if there are no such pages.
   bool overwrite(FileId file, std::uint64_t offset, std::span<const std::byte> bytes);
   // The file is gone, as if somebody had removed it; the process that uses the disk is not told.

@@ -9,6 +9,19 @@
 
 namespace sd::sim::protection {
 
+namespace {
+
+bool stores_block(const Cluster& site, Vid entry, std::uint32_t block) {
+  return std::ranges::any_of(site.world.nodes, [&](const auto& node) {
+    return std::ranges::any_of(node->disk.files(), [&](const FileId& file) {
+      return file.kind == FileKind::object && file.id == Oid::data(entry, 0).value &&
+             node->disk.stores(file, std::uint64_t{block} * limits::block_size);
+    });
+  });
+}
+
+}  // namespace
+
 std::string DamageOperator::poll() {
   constexpr std::size_t most_reads = 64;  // each takes one of a node's connections
   std::string what;
@@ -74,13 +87,14 @@ bool DamageOperator::has_lost(std::size_t side, const std::string& vdi, std::uin
 }
 
 // The secondary supplies only blocks that the VDI or cut inherits from the base. A rollback past the base, a
-// conversion and a flattening end that relation. After a split brain, the secondary may have given up its copy or
-// its base.
+// conversion and a flattening end that relation, the last one with each block that it copies. After a split brain, the
+// secondary may have given up its copy or its base.
 bool DamageOperator::is_beyond_repair(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block) {
   const Cluster& site = *sites_[side];
   const cluster::Vdi* base = snapshot_in_cut(site.state(), vdi.name, site.mirror()->current);
   const cluster::Vdi* ancestor = &vdi;
-  while (ancestor && ancestor != base) ancestor = site.state().find(ancestor->parent);
+  for (; ancestor && ancestor != base; ancestor = site.state().find(ancestor->parent))
+    if (context_.plan.flattens && stores_block(site, ancestor->vid, block)) return true;
   const Cluster& peer = *sites_[1 - side];
   return !ancestor || !peer.mirror() || !snapshot_in_cut(peer.state(), vdi.name, peer.mirror()->current) ||
          site.losses.is_newer_than(vdi.vid, base->vid, block) || has_lost(1 - side, vdi.name, block);
