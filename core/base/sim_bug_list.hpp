@@ -195,6 +195,8 @@
   X(known_object_is_named, "a write skips the index entry of an object that a failed copy has left behind")           \
   X(load_outlives_change, "an index page is used although one of its entries changed while it was being loaded")      \
   X(pull_beside_unsynced_copy, "the last older copy is overwritten before another replica has synced its new one")    \
+  X(resend_beyond_end, "a request that was forwarded before a shrink is sent again for ever")                         \
+  X(replay_past_shrink, "a replay that began before a shrink writes to the part that has grown again")                \
   X(zeros_need_index, "only the index shows that erasure-coded zeros hide a snapshot's data")                         \
   X(drop_doubted_object, "a deleted snapshot drops an empty object although its index may have lost a trim")          \
   X(release_refilled, "a deleted snapshot is released although lost data has come back to it")                        \

@@ -32,6 +32,11 @@ bool is_refused_write(const cluster::Vdi& vdi, const IoRequest& request) {
   return vdi.read_only && request.is_change() && !SD_BUG(mirror_target_writable);
 }
 
+bool is_beyond_end(const cluster::Vdi& vdi, const IoRequest& request) {
+  const std::uint64_t span = counts_objects(request.kind) ? 0 : request.length;
+  return request.offset > vdi.size || span > vdi.size - request.offset;
+}
+
 // Such a gateway drops its clients' requests as soon as it finds out, and the clients may have been replaced by now.
 bool was_removed(const cluster::State& state, NodeId gateway, bool has_restarted) {
   if (SD_BUG(keep_clients_when_removed) || SD_BUG(carry_out_late) || SD_BUG(number_is_disk)) return false;
@@ -207,9 +212,8 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
     finish(now, id, p.from == 0 || SD_BUG(deny_before_log) ? Status::not_found : Status::stale, {}, out);
     return;
   }
-  const std::uint64_t span = counts_objects(r.kind) ? 0 : r.length;
-  if (r.offset > vdi->size || span > vdi->size - r.offset) {
-    // A gateway that sends such a request on knows more of the log, in which the disk has grown: it asks again.
+  if (is_beyond_end(*vdi, r)) {
+    // The gateway may already know that the VDI has grown. If it has shrunk, the gateway refuses the request by itself.
     SD_SOMETIMES(p.from != 0, forward_behind_end);
     finish(now, id, p.from == 0 ? Status::invalid : Status::stale, {}, out);
     return;
@@ -695,7 +699,8 @@ void Gateway::tick(Time now, GatewayEffects& out) {
     Pending& p = *pending_.find(id);
     // The disk may have gone on as another entry since, and its lock with it.
     const cluster::Vdi* vdi = entry_for(state_, p);
-    if (!vdi || is_refused_write(*vdi, p.request))  // it was deleted, rolled back or made read-only
+    // The owner leaves it to this node to refuse a request after a deletion, rollback, demotion or shrink.
+    if (!vdi || is_refused_write(*vdi, p.request) || (is_beyond_end(*vdi, p.request) && !SD_BUG(resend_beyond_end)))
       route(now, id, out);
     else if (const Status judged = judge_lock(p, *vdi); judged != Status::ok)
       finish(now, id, judged, {}, out);

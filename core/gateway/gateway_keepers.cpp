@@ -9,12 +9,15 @@ namespace {
 std::uint64_t term_of(const cluster::Keeper& keeper) { return keeper.may_replay() ? keeper.since : 0; }
 }  // namespace
 
-// Of a change. ok; stale: another node keeps writes, and has to be recalled first; behind: a replay of an ended term.
+// Of a change. ok; stale: another node keeps writes, and has to be recalled first; behind: a replay of an ended term,
+// or of data that a shrink has cut off.
 Status Gateway::judge_keeper(Pending& p, const cluster::Keeper& keeper) {
   IoRequest& change = p.request;
   const std::uint64_t term = term_of(keeper);
   if (SD_BUG(replay_over_newer_write)) return Status::ok;
-  if (change.replays) return change.keeper == term ? Status::ok : Status::behind;
+  const bool was_cut_off =
+      keeper.shrunk_to != 0 && change.offset + change.length > keeper.shrunk_to && !SD_BUG(replay_past_shrink);
+  if (change.replays) return change.keeper == term && !was_cut_off ? Status::ok : Status::behind;
   if (term != 0 && change.origin.gateway != keeper.node) return Status::stale;
   if (change.keeper != 0 && (change.keeper != term || keeper.recalled)) change.fua = true;
   return Status::ok;

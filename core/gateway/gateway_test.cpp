@@ -110,6 +110,41 @@ TEST_F(GatewayTest, AReadThatTheOwnerMistookForAChildsIsSentAgain) {
   EXPECT_EQ(sent().size(), 1U);
 }
 
+TEST_F(GatewayTest, AForwardedRequestBeyondTheEndOfAShrunkVdiFails) {
+  owned_by(other, 10);
+  expect_only_bug_breaks(SimBug::resend_beyond_end, [&] {
+    state_.vdis[vid].size = 64 << 20;
+    gateway_.submit(now_, 1, write_request(), fx_);
+    state_.vdis[vid].size = 512;
+    gateway_.on_reply(now_, other, peer::GatewayReply{sent().at(0).id, Status::stale, {}}, fx_);
+    pass(seconds(1));
+    const auto done = std::exchange(fx_.done, {});
+    return done.size() == 1 && done.front().status == Status::invalid;
+  });
+}
+
+TEST_F(GatewayTest, AnOwnerRefusesToReplayWhatAShrinkHasCutOff) {
+  state_.applied = 30;
+  state_.keepers[5] = {.node = other, .since = 25, .replay_due = true, .shrunk_to = 512};
+  owned_by(self, 20);
+  peer::GatewayRequest request;
+  request.op = peer::GatewayRequest::Op::zero;
+  request.vid = vid;
+  request.created_index = 5;
+  request.length = 4096;
+  request.owner_index = 20;
+  request.keeper = 25;
+  request.replays = true;
+  expect_only_bug_breaks(SimBug::replay_past_shrink, [&] {
+    request.oldest = request.origin = ++request.id;
+    gateway_.on_request(now_, other, peer::GatewayRequest(request), fx_);
+    return std::ranges::any_of(std::exchange(fx_.messages, {}), [](const auto& each) {
+      const auto* reply = std::get_if<peer::GatewayReply>(&each.second);
+      return reply && reply->status == Status::behind;
+    });
+  });
+}
+
 TEST_F(GatewayTest, AnOwnerThatIsOneAgainIsAskedAnew) {
   owned_by(other, 10);
   gateway_.submit(now_, 1, write_request(), fx_);
