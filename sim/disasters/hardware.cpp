@@ -98,6 +98,10 @@ void Hardware::lose_directories() {
   }
 }
 
+void Hardware::await_open(NodeMachine& node) {
+  stage_.until([&] { return !node.running() || status_of(node).open; }, seconds(10));
+}
+
 void Hardware::rebuild_without_a_drive(NodeMachine& victim) {
   const auto number = static_cast<std::uint8_t>(victim.drives() - 1);
   stage_.trace("faults", victim.name() + " is rebuilt without drive " + std::to_string(number));
@@ -105,7 +109,7 @@ void Hardware::rebuild_without_a_drive(NodeMachine& victim) {
   victim.disconnect_drive(number);
   assess();
   victim.start(true);
-  stage_.until([&] { return !victim.running() || status_of(victim).open; }, seconds(10));
+  await_open(victim);
   victim.die(false);
 }
 
@@ -186,7 +190,7 @@ void Hardware::take_back(MachineId node) {
   for (std::uint8_t number = 1; number < its.drives(); ++number)
     if (can_use({node, number})) its.take_drive_back(number);
   its.start();
-  stage_.until([&] { return !its.running() || status_of(its).open; }, seconds(10));
+  await_open(its);
   for (const std::uint8_t number : its.disks_in_use()) drives_.erase({node, number});
   has_lost_a_witness = has_lost_a_witness || (its.running() && status_of(its).lost_writes);
 }
@@ -223,6 +227,7 @@ void Hardware::replace(MachineId node) {
     salvaged_.erase({node, number});
   }
   start(node);
+  await_open(its);  // a drive that fills up before it has a journal is of no use
 }
 
 bool Hardware::is_to_salvage(Drive drive) const {

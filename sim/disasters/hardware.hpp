@@ -44,6 +44,7 @@ class Hardware {
   void fail_drive(NodeMachine& victim);
   void fail_one(bool for_long);
   void lose_directories();
+  void await_open(NodeMachine& node);
   void rebuild_without_a_drive(NodeMachine& victim);
   void assess();
 
