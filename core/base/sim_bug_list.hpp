@@ -197,6 +197,7 @@
   X(pull_beside_unsynced_copy, "the last older copy is overwritten before another replica has synced its new one")    \
   X(resend_beyond_end, "a request that was forwarded before a shrink is sent again for ever")                         \
   X(replay_past_shrink, "a replay that began before a shrink writes to the part that has grown again")                \
+  X(read_droppable_version, "a write that a full replica has refused is read, although it can still be dropped")      \
   X(zeros_need_index, "only the index shows that erasure-coded zeros hide a snapshot's data")                         \
   X(drop_doubted_object, "a deleted snapshot drops an empty object although its index may have lost a trim")          \
   X(release_refilled, "a deleted snapshot is released although lost data has come back to it")                        \

@@ -484,6 +484,17 @@ Next Peering::pull_failed(Status status) {
   return status == Status::no_space ? Next{Next::Kind::fail, status} : Next{Next::Kind::again};
 }
 
+// A replica without space for a write that was in flight may look intact later, and outvote the others after their
+// restart. Below reserve_level its failed pull has marked its copy as incomplete, if it had one.
+bool Peering::may_read_unrecorded() const {
+  if (!final_ || object_.redundancy.coded() || SD_BUG(read_droppable_version)) return final_;
+  const Question asked = question();
+  return std::ranges::none_of(asked.answers, [&](const replication::Answer& answer) {
+    return contains(without_room_, answer.from) && (may_exclude_ || answer.version == Version{}) &&
+           shows_unacknowledged(asked, answer, winner_);
+  });
+}
+
 // Some members cannot take their copy. All others have theirs, and those that cannot will never pass off what they have
 // as one: so nothing that is read now can be undone by them later. It could by a member that was away, if what was
 // decided here cannot be written down.
@@ -494,7 +505,7 @@ Next Peering::serve_reads_only() {
     object_.strips = strips_;
     object_.settled = winner_;
   }
-  if (final_ && object_.acting.size() - without_room_.size() >= object_.redundancy.data)
+  if (may_read_unrecorded() && object_.acting.size() - without_room_.size() >= object_.redundancy.data)
     for (const NodeId member : object_.acting)
       if (!contains(without_room_, member)) readable.push_back(member);
   for (const NodeId member : without_room_) tell_without_room(member);

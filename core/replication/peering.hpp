@@ -132,6 +132,7 @@ class Peering {
   peer::ObjectRequest pull_request(NodeId member) const;
   std::vector<NodeId> helpers_for(NodeId member) const;
   Next pull_failed(Status status);
+  bool may_read_unrecorded() const;
   Next serve_reads_only();
   void tell_without_room(NodeId member);
   Next establish();

@@ -11,9 +11,9 @@ class PeeringBench final : private OpOwner {
  public:
   using Requests = std::vector<std::pair<NodeId, peer::ObjectRequest>>;
 
-  explicit PeeringBench(Redundancy redundancy) {
+  explicit PeeringBench(Redundancy redundancy, Level level = disasters_level) {
     apply(cluster::Format{1, 3, true, 0});
-    state_.level = disasters_level;
+    state_.level = level;
     apply(cluster::CreateVdi{.name = "a", .size = limits::object_size, .policy = redundancy.policy()});
     const Vid vid = state_.find("a")->vid;
     apply(cluster::TakeOwnership{vid, 1, 1, 0});
@@ -21,6 +21,7 @@ class PeeringBench final : private OpOwner {
     context_->requests = &requests_;
     context_->notices = &notices_;
     context_->generation = generation();
+    context_->serving = true;
     context_->data_redundancy = redundancy;
     if (redundancy.coded()) context_->code.emplace(ec::policy_of(redundancy));
     log_.emplace(*context_);

@@ -49,7 +49,7 @@ Next Peering::on_no_space() {
   }
   context_.shortfall.set(context_.now, object_.oid, without_room_);
   for (const NodeId member : without_room_) tell_without_room(member);
-  if (too_few && for_client && final_) return read_from_holders();
+  if (too_few && for_client && may_read_unrecorded()) return read_from_holders();
   // A marker takes a little space. On a full drive it is written only when a client needs it.
   const auto full = [&](NodeId member) { return contains(context_.full, member); };
   if (too_few || (!for_client && std::ranges::any_of(without_room_, full))) return wait_for_space();

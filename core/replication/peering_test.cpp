@@ -54,5 +54,19 @@ TEST(Peering, TheLastOlderCopyIsOverwrittenOnlyWhenANewCopyIsDurable) {
   });
 }
 
+TEST(Peering, BelowLevel4AFirstWriteThatAFullReplicaLacksIsNotRead) {
+  expect_only_bug_breaks(SimBug::read_droppable_version, [] {
+    PeeringBench bench({1, 2}, first_level);
+    peer::ObjectReply of_full;
+    of_full.generation = bench.generation();
+    bench.reply_to_all([&](NodeId node) { return node == 3 ? of_full : bench.copy_at(1); });
+    EXPECT_EQ(bench.requests().size(), 1U);
+    of_full.status = Status::no_space;
+    of_full.incomplete = true;
+    bench.reply_to_all([&](NodeId) { return of_full; });
+    return bench.requests().empty();
+  });
+}
+
 }  // namespace peering_test
 }  // namespace sd::replication

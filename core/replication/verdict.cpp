@@ -364,6 +364,12 @@ std::vector<Period> periods_of(const cluster::State& state, const cluster::PoolP
   return periods;
 }
 
+bool shows_unacknowledged(const Question& q, const Answer& answer, Version version) {
+  const auto after =
+      std::ranges::find_if(q.periods, [&](const Period& p) { return p.log_index > version.log_index(); });
+  return after != q.periods.begin() && kept_since(*(after - 1), answer) && answer.version < version;
+}
+
 Verdict judge(const Question& q) {
   if (const std::optional<Question> explained = with_drives_explained(q)) return judge(*explained);
   Verdict verdict;

@@ -110,6 +110,8 @@ struct Verdict {
 };
 
 Verdict judge(const Question& question);
+// The replica would have had to acknowledge this version, and lacks it although it has lost nothing.
+bool shows_unacknowledged(const Question& question, const Answer& answer, Version version);
 
 // Which strip each acting member is to hold. A member that has one keeps it, so that a change of the members moves no
 // strip that need not move; of two with the same strip one that has the winner, or the earlier one. The others take
