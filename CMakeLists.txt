@@ -219,7 +219,7 @@ sd_folder(core_node core/node O2 core_access core_admin core_api core_background
 sd_folder(core_monitor core/services/monitor O0 core_api core_base core_health core_node core_space nlohmann_json::nlohmann_json)
 
 sd_folder(sim_disasters sim/disasters O1 core_admin core_api core_base core_compat core_health core_mirror core_node core_store sim sim_protection)
-sd_folder(sim_io_path sim/io_path O1 core_background core_base core_cluster core_ec core_gateway core_member core_peer core_recovery core_store core_volume sim)
+sd_folder(sim_io_path sim/io_path O1 core_background core_base core_cluster core_ec core_gateway core_member core_peer core_recovery core_replication core_store core_volume sim)
 sd_folder(sim_protection sim/protection O1 core_api core_backup core_cluster core_compat core_health core_mirror core_nbd sim)
 sd_folder(sim sim O2 core_access core_api core_base core_cluster core_compat core_datagram core_drives core_ec core_file_io core_health core_nbd core_node core_peer core_raft core_replication core_space core_store core_vhost)
 sd_folder(secure runtime/secure O2 core_access core_base core_datagram OpenSSL::SSL fmt::fmt)

@@ -294,7 +294,6 @@
   X(readmit_without_trial, "a sidelined member returns without having carried data")                                  \
   X(keep_early_handshakes, "connections from before a node knew its Raft group stay open")                            \
   X(keep_old_address, "a member is called at its address in the log, although its next incarnation names another")    \
-  X(keep_once_shared, "an emptied erasure-coded object stays for pieces that no ancestor has any more")               \
   X(keep_trimmed, "an object that trims have emptied is never removed")                                               \
   X(remove_with_data, "a trimmed object is removed although it still holds data")                                     \
   X(remove_under_write, "an empty object is removed although it was written since its replicas were queried")         \

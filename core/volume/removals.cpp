@@ -142,7 +142,7 @@ void Removals::end_stage(std::uint32_t index, Outcome outcome) {
 Removals::Outcome Removals::next_stage(std::uint32_t index, Attempt& attempt) {
   if (attempt.stage == Stage::dropping) return Outcome::keep;  // nothing is left to do
   if (!context_.is_clean() || !context_.serving) return Outcome::later;
-  if (!index_.map().loaded(ObjectMap::page_of(index))) return Outcome::later;
+  if (!index_.load(ObjectMap::page_of(index))) return Outcome::later;  // also if an ancestor has gone since
   // An attempt whose entry seemed to fail may have left the replicas behind.
   if (index_.is_trimmed(index)) return drop(index, attempt);
   if (!index_.has_own(index) || index_.entry(index).doubted) return Outcome::keep;
@@ -163,8 +163,7 @@ const replication::Object* Removals::idle_object(std::uint32_t index) const {
 
 Removals::Outcome Removals::query(std::uint32_t index, Attempt& attempt) {
   // Without a block map, any piece that is shared may hold data. A trim leaves pieces missing if no ancestor has them.
-  const bool has_source =
-      (index_.source(index) != 0 && context_.state.find(context_.vid)->parent != 0) || SD_BUG(keep_once_shared);
+  const bool has_source = index_.source(index) != 0;
   if (context_.data_redundancy.coded() && has_source && index_.shared(index, 0, limits::object_size) != 0)
     return Outcome::keep;
   const replication::Object* object = idle_object(index);

@@ -118,7 +118,8 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
   if (const auto* reply = std::get_if<peer::GatewayReply>(&packet.message)) on_forwarded_reply(from, packet.to, *reply);
   if (std::holds_alternative<peer::DigestReply>(packet.message))  // it has flushed the writes of earlier epochs
     std::erase_if(volatile_, [&](const Write& write) {
-      return !write.member_stopped && write.member == from.id && write.generation < state.epochs.back().log_index;
+      return note_synced(
+          write, !write.member_stopped && write.member == from.id && write.generation < state.epochs.back().log_index);
     });
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (!request || !is_current(state, request->vid)) return;
@@ -217,6 +218,12 @@ DurabilityChecker::Object& DurabilityChecker::object_of(const Write& write) {
                                       : Oid::data(write.oid.vid(), write.offset / limits::index_entry_size)];
 }
 
+// Returns `synced`.
+bool DurabilityChecker::note_synced(const Write& write, bool synced) {
+  if (synced && write.acknowledged != 0) write.change->has_durable_copy = true;
+  return synced;
+}
+
 // The write may be lost.
 void DurabilityChecker::doubt(const Write& write) {
   object_of(write).held &= write.oid.is_data() ? ~write.change->touches : Blocks{};
@@ -230,7 +237,7 @@ void DurabilityChecker::on_write_reply(NodeId member, const peer::ObjectRequest&
       write.change->failed = true;  // nothing relies on it, at the other replicas either
       doubt(write);
     }
-    return status == Status::ok && request.fua && write.version <= request.version;
+    return note_synced(write, status == Status::ok && request.fua && write.version <= request.version);
   });
 }
 
@@ -251,8 +258,7 @@ void DurabilityChecker::on_replied(const Host& at, const Arrival& arrival, const
     const bool replaced = here && write.oid == request.oid && (request.op == ObjectOp::exclude || request.drop) &&
                           write.version <= request.version;
     if (write.acknowledged == 0 && (flushed || decided)) doubt(write);
-    if (write.acknowledged != 0 && flushed) write.change->has_durable_copy = true;
-    return flushed || decided || replaced;
+    return note_synced(write, flushed) || decided || replaced;
   });
 }
 
@@ -410,11 +416,20 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
 }
 
 void DurabilityChecker::on_clean_mark(const cluster::State& state, const Filter& is_old) {
-  expect_durable(state, "a clean mark", [&](const Write& write) { return !write.member_stopped && is_old(write); });
+  expect_durable_everywhere(state, "a clean mark",
+                            [&](const Write& write) { return !write.member_stopped && is_old(write); });
   std::erase_if(volatile_, is_old);
 }
 
 void DurabilityChecker::expect_durable(const cluster::State& state, const char* step, const Filter& relied_on) {
+  expect_durable_everywhere(state, step, [&](const Write& write) {
+    const bool may_be_skipped = write.displaced || (write.member_stopped && !write.oid.is_data());
+    return !(may_be_skipped && write.change->has_durable_copy) && relied_on(write);
+  });
+}
+
+void DurabilityChecker::expect_durable_everywhere(const cluster::State& state, const char* step,
+                                                  const Filter& relied_on) {
   for (const Write& write : volatile_) {
     // The owner has given up what was in flight in an earlier generation, or sends it again.
     if (write.acknowledged == 0 && write.generation != state.generation(write.oid.vid())) continue;
@@ -422,7 +437,6 @@ void DurabilityChecker::expect_durable(const cluster::State& state, const char* 
     if (!vdi || vdi->deleting || write.generation < vdi->created_index || write.generation > state.generation_of(*vdi))
       continue;
     if ((!write.member_stopped && !is_acting(state, *vdi, write.oid, write.member)) || is_superseded(write)) continue;
-    if (write.member_stopped && !write.oid.is_data() && write.change->has_durable_copy) continue;
     fail(std::string(step) + " relies on " + (write.of_guest ? "a guest's" : "the owner's") + " write to object " +
          to_string(write.oid) + " at " + std::to_string(write.offset) + "+" + std::to_string(write.length) +
          ", which is " + (write.acknowledged == 0 ? "in flight" : "not flushed") + " at " +

@@ -21,6 +21,7 @@
 // A flush skips members that have stopped. Their volatile writes count against a step until the object has been peered
 // again, except for SealVdi and MarkClean, which promise no more than a guest's flush does. That only must not leave a
 // write on stopped members alone. The same holds for an index entry, because a cached index is not peered again.
+// A flush also skips a member that another node has displaced, so only a clean mark relies on its copy.
 //
 // Not checked: whether a member's flush really syncs (replica_checker.hpp), copies made by recovery, and writes that a
 // member has refused.
@@ -107,12 +108,14 @@ class DurabilityChecker final : public Observer {
   [[nodiscard]] bool is_superseded(const Write& write) const;
   void on_entry(const cluster::State& state, const peer::ObjectRequest& request, Change& change);
   Object& object_of(const Write& write);
+  static bool note_synced(const Write& write, bool synced);
   void doubt(const Write& write);
   void check_children(const cluster::State& state, Vid hidden, std::uint32_t object, const Blocks& freed,
                       const char* step);
   void note_coverage(const cluster::State& state, const peer::ObjectRequest& request, Change& change);
   Blocks in_parity_only(Oid oid, Redundancy redundancy);
   void expect_durable(const cluster::State& state, const char* step, const Filter& relied_on);
+  void expect_durable_everywhere(const cluster::State& state, const char* step, const Filter& relied_on);
   void fail(const std::string& what) { context_.fail(what, Violation::Class::durability); }
 
   Context& context_;

@@ -35,12 +35,23 @@ void RetryChecker::on_sent(const Host& from, const Packet& packet) {
       request->generation != cluster_.state().generation(request->vid))
     return;
   if (request->op == ObjectOp::collect && std::ranges::count(cluster_.acting(request->oid), packet.to) > 0) {
-    drop_changes_after(request->oid, request->version);
+    drop_changes_after(request->oid, objects_[request->oid].is_missing ? Version{} : request->version);
     expect_no_retries(from.state, request->oid, "a removal");
   }
+  if (is_change(*request) || request->op == ObjectOp::pull) objects_[request->oid].is_missing = false;
   if (!is_change(*request) || request->version <= objects_[request->oid].newest) return;
   drop_changes_after(request->oid, request->previous);
   if (request->origin != Origin{} && request->generation > power_lost_at_) on_change(from.state, *request);
+}
+
+// Peering may choose the empty object without a write that would show its decision.
+void RetryChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const peer::ObjectRequest& request = arrival.request;
+  if (request.asker == peer::Asker::owner && request.op == ObjectOp::query && reply.status == Status::ok &&
+      !reply.exists && request.oid.is_data() && cluster_.state().find(request.vid) &&
+      request.generation > objects_[request.oid].newest.log_index() &&
+      std::ranges::count(cluster_.acting(request.oid), at.id) > 0)
+    objects_[request.oid].is_missing = true;
 }
 
 // Peering has chosen a version without them, so a retry must apply them.

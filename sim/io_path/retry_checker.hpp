@@ -26,9 +26,11 @@ class RetryChecker final : public Observer {
     std::vector<Change> changes;  // those that were answered may be missing
     Version newest;
     std::deque<Origin> recorded;  // in the peering round of `newest`
+    bool is_missing = false;      // at an acting replica, which has not been sent a copy or a change since
   };
 
   void on_sent(const Host& from, const Packet& packet) override;
+  void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
   void on_stopped(const Host& at, bool power) override;
   void on_hung_up(const Host& at) override;

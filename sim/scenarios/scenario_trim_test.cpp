@@ -354,20 +354,19 @@ TEST(TrimmedObject, IsRemovedAlthoughTheOwnerReloadsTheVdi) {
 }
 
 TEST(AfterASnapshot, AnEmptiedCodedObjectIsRemovedOnceTheSnapshotIsGone) {
-  expect_only_with_bug(SimBug::keep_once_shared, []() -> std::string {
-    Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});
-    const Vid snapshot = s.state(0).find("vol0")->vid;
-    EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
-    EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", "s"}), "");
-    EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
-    EXPECT_EQ(s.order(client::VdiDelete{"vol0@s"}), "");
-    EXPECT_TRUE(s.until([&] { return !s.state(0).find(snapshot); }));
-    const Oid oid = Oid::data(s.state(0).find("vol0")->vid, 0);
-    const auto is_stored = [&] { return std::ranges::count(s.machine(0).disk.files(), oid.value, &FileId::id) > 0; };
-    EXPECT_TRUE(s.until(is_stored));
-    EXPECT_EQ(s.trim(0, 0, Scenario::object), Answer::ok);
-    return s.until([&] { return !is_stored(); }, seconds(15)) ? s.settle() : "the object stays";
-  });
+  Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});
+  const Vid snapshot = s.state(0).find("vol0")->vid;
+  EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+  EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", "s"}), "");
+  EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+  EXPECT_EQ(s.order(client::VdiDelete{"vol0@s"}), "");
+  EXPECT_TRUE(s.until([&] { return !s.state(0).find(snapshot); }));
+  const Oid oid = Oid::data(s.state(0).find("vol0")->vid, 0);
+  const auto is_stored = [&] { return std::ranges::count(s.machine(0).disk.files(), oid.value, &FileId::id) > 0; };
+  EXPECT_TRUE(s.until(is_stored));
+  EXPECT_EQ(s.trim(0, 0, Scenario::object), Answer::ok);
+  EXPECT_TRUE(s.until([&] { return !is_stored(); }, seconds(15)));
+  EXPECT_EQ(s.settle(), "");
 }
 
 }  // namespace scenario_trim_test
