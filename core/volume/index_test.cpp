@@ -100,6 +100,16 @@ TEST(IndexEntries, ADeletedSnapshotGivesUpOneThatFailed) {
   expect_only_bug_breaks(SimBug::late_entry_undoes_trim, [] { return !retries_entry_of_snapshot(true); });
 }
 
+// Begins a generation with the same replicas.
+void add_small_node(SparseDisk& disk) {
+  cluster::Member small = *disk.state().member(3);
+  small.id = small.address.port = 4;
+  small.vnodes = 1;
+  small.newest = newest_level;
+  disk.apply(cluster::Join{small});
+  EXPECT_EQ(disk.state().generation(disk.vid()), disk.state().applied);
+}
+
 TEST(IndexEntries, OneThatFailedBeforeAFlatteningIsWrittenBeforeTheNextWrite) {
   expect_only_bug_breaks(SimBug::known_object_is_named, [] {
     SparseDisk disk(ranges_level);
@@ -113,17 +123,31 @@ TEST(IndexEntries, OneThatFailedBeforeAFlatteningIsWrittenBeforeTheNextWrite) {
     disk.before_reply = {};
     disk.apply(cluster::UnshareVdi{disk.state().find("a")->disk(), limits::max_vdi_size, 0});
     EXPECT_EQ(disk.state().find("a")->parent, 0u);
-    cluster::Member small = *disk.state().member(3);
-    small.id = small.address.port = 4;
-    small.vnodes = 1;
-    small.newest = ranges_level;
-    disk.apply(cluster::Join{small});  // a new generation, with the same replicas
-    EXPECT_EQ(disk.state().generation(disk.vid()), disk.state().applied);
+    add_small_node(disk);
     disk.write(0);
     disk.restart();
     EXPECT_EQ(disk.ask(IoRequest::Kind::map, 0, 1), Status::ok);
     return disk.last_payload().front().data()[0] != std::byte{0};
   });
+}
+
+// A retry will name the object, so it needs its replicas although the index is still empty.
+TEST(IndexEntries, RecoveryPeersACopyWhoseEntryHasFailedInThisGeneration) {
+  SparseDisk disk;
+  disk.snapshot("base");
+  disk.follow_snapshot();
+  bool replies = false;
+  disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+    if (request.op != peer::ObjectRequest::Op::write || request.length != limits::index_entry_size) return true;
+    reply.status = Status::no_space;
+    return replies;
+  };
+  EXPECT_EQ(disk.ask(IoRequest::Kind::zero, 0, limits::piece_size), std::nullopt);
+  replies = true;
+  add_small_node(disk);
+  disk.run(milliseconds(250));
+  EXPECT_FALSE(disk.recovers_within(milliseconds(500)));
+  EXPECT_TRUE(disk.queried.contains(Oid::data(disk.vid(), 0)));
 }
 
 // Collectors remove its copies in the next generation, so that too few may be left for a peering.

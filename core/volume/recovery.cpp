@@ -195,8 +195,10 @@ bool DiskRecovery::read_index(std::uint32_t index) {
     for (std::uint32_t next = oid.index(); next <= last && next <= oid.index() + budget_; ++next)
       objects_.touch(objects_.get(Oid::index_object(context_.vid, next)));
     if (entries.readers().empty()) return false;
-    // Where nothing was ever written there is no index either. A large disk is mostly that.
-    if (entries.holds_nothing()) {
+    // Where nothing was ever written there is no index either. A large disk is mostly that. But the
+    // entry of a copy may still be retried.
+    if (entries.holds_nothing() &&
+        !index_.copies().has_any(index, std::uint64_t{index} + limits::index_entries_per_object)) {
       sweep_.advance(limits::index_entries_per_object);
       waits_ = false;
       return true;
