@@ -82,8 +82,9 @@ Executed Placer::place(Object& o, Op& op) {
 
 bool Placer::sync(Object& o) {
   Placing& placing = o.placing;
-  if (placing.chunks == 0 || placing.step == Step::synced || !o.entry->object_file || SD_BUG(place_unsynced))
-    return true;
+  // Without placed data the file may not exist yet, even if a write-back has begun to create it.
+  const bool has_data = placing.meta && placing.meta->allocated_blocks() > 0;
+  if (!has_data || placing.step == Step::synced || SD_BUG(place_unsynced)) return true;
   placing.step = Step::syncing;
   o.queue.busy = true;
   placing.ops = 2;

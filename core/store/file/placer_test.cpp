@@ -79,6 +79,23 @@ TEST_P(PlacingInFiles, NothingIsPlacedBeforeItIsDurableThatTheObjectIsIncomplete
   EXPECT_EQ(StoreBench::text(bench.read(oid, 0, chunk)), content(1));
 }
 
+TEST_P(PlacingInFiles, ACopyThatPlacedOnlyHolesEndsWhileTheWriteBackCreatesItsFile) {
+  for (std::uint64_t seed = 1; seed <= 16; ++seed) {
+    StoreBench t(small_journal(), seed);
+    t.store->begin_sync(t.now, ++t.ticket, oid, t.fx);
+    t.wait(t.ticket);
+    t.flush();
+    t.store->put_chunk(t.now, ++t.ticket, oid, 0, seen, 0, {}, t.fx);
+    // A chunk with a lost block goes through the journal.
+    t.store->put_chunk(t.now, ++t.ticket, oid, 1, seen, 1, t.pattern(limits::block_size, 1), t.fx, {.mask = 2});
+    t.flush();
+    ASSERT_EQ(t.store->stats().placed_chunks, 1u);
+    while (!t.disk.is_writing(FileKind::object)) ASSERT_TRUE(t.step());
+    t.store->end_sync(t.now, ++t.ticket, oid, seen, {}, t.fx);
+    EXPECT_EQ(t.wait(t.ticket).status, Status::ok);
+  }
+}
+
 TEST_P(Placing, ACopyThatACrashCutOffHasToBeBegunAgain) {
   ASSERT_EQ(begin(), Status::ok);
   ASSERT_EQ(put(0, 0xffff, 1), Status::ok);

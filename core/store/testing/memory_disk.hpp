@@ -73,6 +73,10 @@ class MemoryDisk {
     in_flight_.push_back({std::move(op), clock_, checked});
   }
   std::size_t in_flight() const { return in_flight_.size(); }
+  bool is_writing(FileKind kind) const {
+    return std::ranges::any_of(
+        in_flight_, [&](const Flying& f) { return f.op.kind == DiskOp::Kind::write && f.op.file.kind == kind; });
+  }
 
   // Performs operation `index` of those in flight.
   DiskDone complete(std::size_t index) {
