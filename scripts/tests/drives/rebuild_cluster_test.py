@@ -117,16 +117,19 @@ def test_encrypted_nodes_are_rebuilt_at_new_addresses(cluster):
 
 
 def test_a_bucket_is_not_served_from_an_older_catalog_and_comes_back_with_its_drive(cluster):
-    port, drives = cluster.ports[20], [cluster.directory / name for name in ("good", "dead")]
+    port, drives = cluster.ports[20], [cluster.directory / name for name in ("first", "second")]
     options = ["--disks-only", "--disk", drives[0], "--disk", drives[1], "--http-anonymous", "--http-port", port]
     node, = cluster.start(1, *LIGHT, each=[options])
     wait_until("the bucket", lambda: request(port, "PUT", "/box") is not None)
     photos = {f"/box/{number}": os.urandom(100_000) for number in range(12)}
     assert all(request(port, "PUT", path, photo) is not None for path, photo in photos.items())
+
+    def drives_with_first_pages():
+        return [drive for drive in drives if any(drive.rglob("00??????00004000"))]
+
+    wait_until("the write-back of the catalog", drives_with_first_pages)
     node.kill()
-    if not list(drives[1].rglob("00??????00004000")):  # the first pages of the catalog
-        drives.reverse()
-    found = drives[1].rename(cluster.directory / "found")
+    found = drives_with_first_pages()[0].rename(cluster.directory / "found")
     node.start()
     wait_until("the declaration", lambda: node.run_dog("cluster", "recover", "force", "--yes").returncode == 0)
 
