@@ -78,6 +78,7 @@ void ObjectLog::trim(const std::function<bool(Oid)>& is_needed) {
     SD_SOMETIMES(true, object_forgotten);
     object.records_dropped = object.records_dropped || open;
     forgotten_round_ = std::max(forgotten_round_, object.round);
+    round_after_dropped_ = std::max(round_after_dropped_, object.round + 1);
     idle_.put(object);
     at = objects_.erase(at);
   }
@@ -112,9 +113,18 @@ bool ObjectLog::forget(Oid oid) {
   context_.shortfall.set(context_.now, oid, {});
   end_peering(object);
   reads_.unprepare(object);
-  forgotten_round_ = std::max(forgotten_round_, std::min(object.round + 1, (1u << Version::round_bits) - 1));
+  begin_no_earlier_than(object.round + 1);
   objects_.erase(oid);
   return true;
+}
+
+bool ObjectLog::forget_named(Oid oid) {
+  if (!find(oid)) begin_no_earlier_than(round_after_dropped_);
+  return forget(oid);
+}
+
+void ObjectLog::begin_no_earlier_than(std::uint32_t round) {
+  forgotten_round_ = std::max(forgotten_round_, std::min(round, (1u << Version::round_bits) - 1));
 }
 
 std::uint32_t ObjectLog::last_round() const {
@@ -523,7 +533,7 @@ void ObjectLog::on_generation(std::uint64_t unchanged_since) {
     if (op.kind == Op::Kind::read && !op.waiting_for.empty()) reads.push_back(id);
   });
   for (const std::uint64_t id : reads) reads_.put_back(id, *context_.ops.find(id));
-  forgotten_round_ = 0;
+  forgotten_round_ = round_after_dropped_ = 0;
   const auto has_changed = [&](NodeId node) {
     const cluster::Member* member = context_.state.member(node);
     return !member || member->changed_at > unchanged_since;

@@ -30,7 +30,7 @@ class ObjectLog final : private Queues {
  public:
   // `first_round`: see last_round.
   explicit ObjectLog(Context& context, std::uint32_t first_round = 0)
-      : context_(context), forgotten_round_(first_round) {}
+      : context_(context), forgotten_round_(first_round), round_after_dropped_(first_round + 1) {}
 
   Object* find(Oid oid) override;
   // Makes one that is unpeered, if there is none. It stays until trim() or the next generation.
@@ -42,7 +42,9 @@ class ObjectLog final : private Queues {
   void begin(Oid oid);
   // What is known of an object that is to be removed at its members, and may begin anew. False: something is under way.
   bool forget(Oid oid);
-  // Likewise, right after on_generation(): its operations end with not_found, and no peering changes its copies.
+  // Likewise, of an object that the index has named: it may have versions although nothing is known of it any more.
+  bool forget_named(Oid oid);
+  // As forget(), right after on_generation(): its operations end with not_found, and no peering changes its copies.
   void abandon(Oid oid);
   // The round in which an object begins that is not known here.
   std::uint32_t first_round() const { return forgotten_round_; }
@@ -92,6 +94,7 @@ class ObjectLog final : private Queues {
   using Reply = peer::ObjectReply;
 
   std::unique_ptr<Object> take_idle(Oid oid);
+  void begin_no_earlier_than(std::uint32_t round);
   bool has_its_replicas(const Object& object) const;
   void pump(Object& object) override;
   void pump_ready(Object& object);
@@ -117,6 +120,8 @@ class ObjectLog final : private Queues {
   // The newest round of an object that was forgotten in this generation: members refuse writes of earlier rounds, so
   // one that is met again begins there.
   std::uint32_t forgotten_round_ = 0;
+  // Above the rounds of objects that trim() or an earlier ObjectLog of this generation has dropped.
+  std::uint32_t round_after_dropped_ = 0;
   bool idle_may_be_older_ = false;  // than this generation
   Time next_retry_ = never;
   bool awaits_retry_ = false;

@@ -132,5 +132,16 @@ TEST_F(WorkingSet, ACompactObjectIsForgottenWhenItIsRemoved) {
   EXPECT_EQ(log->find(oid(0)), nullptr);
 }
 
+TEST_F(WorkingSet, ARemovedObjectGetsNewVersionsAlthoughItHadLeftTheCache) {
+  start({.objects = 2});
+  log->on_generation();
+  for (std::uint32_t i = 0; i < 32; ++i) write(i);
+  ASSERT_EQ(log->find(oid(0)), nullptr);
+  EXPECT_TRUE(log->forget_named(oid(0)));
+  EXPECT_EQ(log->get(oid(0)).round, 1u) << "or a late copy of its first write could pass for the next one";
+  EXPECT_TRUE(log->forget_named(oid(1)));
+  EXPECT_EQ(log->first_round(), 1u) << "removals share a round";
+}
+
 }  // namespace working_set_test
 }  // namespace sd::replication

@@ -289,7 +289,7 @@ void Index::amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t as
 // The entry first: an object that no index names is removed in any case.
 void Index::begin_drop(std::uint32_t index, const Drop& drop) {
   if (copies_.has(index) || map_.is_writing(index) || drops(index)) return end_drop(index, drop, Status::busy);
-  if (drop.of < Drop::Of::shared && !objects_.forget(Oid::data(context_.vid, index)))
+  if (drop.of < Drop::Of::shared && !objects_.forget_named(Oid::data(context_.vid, index)))
     return end_drop(index, drop, Status::busy);
   dropping_.emplace(index, drop);
   write_to_index(index, drop.after, Op::Cause::Purpose::drop_entry);
