@@ -24,6 +24,7 @@ struct Call {
   Session::Slot slot;
   RequestHeader header;
   const access::Principal& who;
+  bool is_stale = false;  // the state may lack recent entries: good for a list, but not for a verdict
 
   // Each request is answered once: by one of these, or later, after one of the next two.
   void done(const ResponseResult& result) { service.answer(stream, slot, result, effects); }

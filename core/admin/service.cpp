@@ -90,7 +90,7 @@ void Service::serve(ServiceEffects& effects) {
 
 void Service::begin(StreamId stream, Session::Request& request, Backend& backend, ServiceEffects& effects) {
   const access::Principal& who = sessions_.at(stream).who;
-  Call call{*this, backend, effects, stream, request.slot, request.header, who};
+  Call call{*this, backend, effects, stream, request.slot, request.header, who, request.is_stale};
   const bool unreadable = request.header.tagged && request.request.is<Unsupported>();  // any key may learn why
   if (const std::string why = why_forbidden(request.request, who, backend); !why.empty() && !unreadable)
     return call.fail(SdError::invalid_parms, why);
@@ -161,14 +161,15 @@ void Service::look_again(Time now, ServiceEffects& effects) {
     Doubtful ended = std::move(waiting);
     open.doubtful.reset();
     --doubtful_;
+    if (!ended.tally_index) ended.request.is_stale = !ended.backend->is_current(ended.since);
     if (ended.tally_index)
       begin(stream, ended.request, *ended.backend, effects);
-    else if (ended.backend->is_current(ended.since) || only_asks(ended.request.request))
+    else if (!ended.request.is_stale || only_asks(ended.request.request))
       go_on(stream, open, std::move(ended.request), *ended.backend, effects);
     else
       fail(stream, ended.request.slot, SdError::again,
-           "this node cannot look up VDIs because the leader does not reply; nothing was changed. Retry, or use "
-           "another node",
+           "this node cannot look up VDIs because the leader does not reply, or the node cannot write its log; "
+           "nothing was changed. Retry, or use another node",
            effects);
     account(stream, open);
     settle(stream, open, effects);

@@ -162,6 +162,22 @@ TEST_F(ServiceTest, ANodeThatCannotFindOutListsWhatItKnowsAndChangesNothing) {
   EXPECT_FALSE(service.waits());
 }
 
+// A node with a full data directory keeps its lease, but cannot follow the log.
+TEST_F(ServiceTest, ANodeThatLagsDeniesNeitherALossNorARisk) {
+  format();
+  create("a", mb);
+  backend.current = false;
+  const auto ask_late = [&](const SdRequest& request) {
+    send(frame(encode_request({.tagged = true}, request)));
+    service.look_again(Service::doubt_patience, effects);
+    return responses().at(0).result;
+  };
+  EXPECT_THAT(std::get<Failure>(ask_late(VdiLoss{"a"})).message, HasSubstr("recent losses"));
+  const auto safety = report_from<SafetyReport>(std::get<Data>(ask_late(SafetyQuery{Intent::stop, {1}})));
+  ASSERT_TRUE(safety && safety->risks.size() == 1);
+  EXPECT_THAT(safety->risks[0].text, HasSubstr("lags behind"));
+}
+
 // It may ask another node, which carries it out; then what it asked for here would happen a second time, and late.
 TEST_F(ServiceTest, WhatAClientThatIsGoneAskedForIsNotRepeated) {
   format();

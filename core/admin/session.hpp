@@ -33,6 +33,7 @@ class Session {
     RequestHeader header;
     SdRequest request;
     bool malformed = false;  // `request` holds nothing
+    bool is_stale = false;   // the node could not catch up with the log in time
   };
 
   explicit Session(BufferPool& pool) : pool_(pool), out_(pool) {}

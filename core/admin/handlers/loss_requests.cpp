@@ -7,6 +7,8 @@
 namespace sd::client {
 
 void LossRequests::on(const VdiLoss& request) {
+  if (call_.is_stale)
+    return call_.fail(SdError::again, "this node may not know of recent losses; retry, or use another node");
   if (const cluster::Vdi* vdi = call_.live(request.name)) reply_with_loss(call_, *vdi, request.first);
 }
 

@@ -33,6 +33,7 @@ SafetyReport judge(const Call& call, const SafetyQuery& query, std::uint64_t res
   const NodeStatus status = call.backend.status();
   if (status.leader_id == 0 || !status.has_lease)
     return {{{"unknown", "the contacted node cannot reach a majority, so it does not know the state of the cluster"}}};
+  if (call.is_stale) return {{{"unknown", "the contacted node lags behind the cluster's log; ask another node"}}};
   if (!std::ranges::all_of(query.nodes, [&](NodeId id) { return state.member(id); }))
     return {{{"unknown", "a node has just been removed"}}};
   if (!state.formatted || state.shut_down) return {};
