@@ -421,6 +421,7 @@
   X(unregistered_holder_reads, "an unregistered holder reads through a node that lags behind the log")                \
   X(accept_foreign_entry, "an index entry that names another VDI is accepted")                                        \
   X(forget_finished_copy, "the removal of a leftover also removes a copy that has just been completed")               \
+  X(query_removes_new_copy, "a query removes a first copy that is in flight, or the marker that replaces it")         \
   X(repair_needs_spare_strip, "a damaged block blocks an erasure-coded object that has no spare strip")               \
   X(mirror_erases_unrecorded, "a repair erases an object although its batch cannot be recorded")                      \
   X(erase_ends_inside_stripe, "a mirror cannot erase lost blocks in the last stripe of an erasure-coded copy")        \

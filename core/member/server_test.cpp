@@ -133,6 +133,35 @@ TEST(ReplicaLeftovers, AQueryDoesNotRemoveACopyThatEndsMeanwhile) {
   });
 }
 
+// Otherwise two slow copies end each other for ever: each failure makes the owner query both again.
+TEST(ReplicaLeftovers, AQueryDoesNotEndAFirstCopy) {
+  expect_only_bug_breaks(SimBug::query_removes_new_copy, [] {
+    Members m(2);
+    m.place();
+    EXPECT_TRUE(takes_first_write(m));
+    m.on_request = [&](NodeId, const ObjectRequest& request) {
+      if (request.op == ObjectRequest::Op::fetch) m.send(2, request_for(ObjectRequest::Op::query));
+    };
+    ObjectRequest pull = request_for(ObjectRequest::Op::pull, v1);
+    pull.source = 1;
+    return m.ask(2, std::move(pull)).status == Status::ok;
+  });
+}
+
+TEST(ReplicaLeftovers, AQueryLeavesTheMarkerThatReplacesAFailedFirstCopy) {
+  expect_only_bug_breaks(SimBug::query_removes_new_copy, [] {
+    Members m(1);
+    StoreBench& b = m.at(1);
+    b.store->begin_sync(b.now, ++b.ticket, oid, b.fx);
+    EXPECT_EQ(b.wait(b.ticket).status, Status::ok);
+    b.store->give_up_sync(oid);
+    m.send(1, request_for(ObjectRequest::Op::exclude, v1));
+    query(m);
+    query(m);
+    return query(m).incomplete;
+  });
+}
+
 TEST(ReplicaLeftovers, ARemovalSparesTheCurrentStrip) {
   Members m(1, Redundancy{2, 1}.policy());
   StoreBench& b = m.at(1);
