@@ -52,6 +52,8 @@ class Comparison {
       const auto node = nodes_.try_emplace(machine->standing().id, world, *machine).first;
       if (!node->second.reader->ready()) nodes_.erase(node);
     }
+    misses_a_node_ = std::ranges::any_of(
+        state.members, [&](const auto& member) { return member.second.vnodes > 0 && !nodes_.contains(member.first); });
   }
 
   std::set<Oid> objects() const {
@@ -86,16 +88,25 @@ class Comparison {
     return found;
   }
 
+  // The index may still be recovering. Its newest copy is then at a former replica, which may be absent.
   bool is_named(const cluster::Vdi& vdi, Oid oid) {
-    const auto holders = replicas(vdi, Oid::index_object(vdi.vid, oid.index() / limits::index_entries_per_object));
-    return !holders.empty() && std::ranges::all_of(holders, [&](DurableNode* node) {
-      return static_cast<Vid>(node->reader->entry_of(oid)) == vdi.vid;
-    });
+    const Oid index = Oid::index_object(vdi.vid, oid.index() / limits::index_entries_per_object);
+    auto holders = replicas(vdi, index);
+    if (holders.empty()) return false;
+    if (!is_clean(state_, vdi.pool, ObjectRange::of(index))) {
+      if (misses_a_node_) return false;
+      const auto known = holders.front()->newest_copy(index);
+      for (auto& [id, node] : nodes_)
+        if (node.newest_copy(index) > known) holders.push_back(&node);
+    }
+    return std::ranges::all_of(
+        holders, [&](DurableNode* node) { return static_cast<Vid>(node->reader->entry_of(oid)) == vdi.vid; });
   }
 
   const cluster::State& state_;
   const cluster::Placement placement_;
   std::map<NodeId, DurableNode> nodes_;
+  bool misses_a_node_ = false;
 };
 
 }  // namespace clean_marks

@@ -58,6 +58,14 @@ bool is_listed(const std::vector<client::LostRange>& ranges, std::size_t cell, c
   });
 }
 
+std::string text_of(const std::vector<client::LostRange>& ranges) {
+  std::string text;
+  for (const client::LostRange& range : ranges)
+    text += (range.unreadable ? "; listed as unreadable: " : "; listed as older: ") + std::to_string(range.offset) +
+            "+" + std::to_string(range.length);
+  return text;
+}
+
 }  // namespace reading
 
 std::string describe(const Image& image, std::size_t cell, const Reading& reading) {
@@ -88,7 +96,10 @@ Readings read_and_check(Stage& stage, const Image& image) {
       if (!ranges) return readings;
       if (reading::is_listed(*ranges, cell, readings[cell])) break;
       if (readings[cell].kind != Reading::Kind::data && reading::reports_unavailable_data(stage)) return readings;
-      if (tries == 2) return stage.fail("a loss is silent: " + describe(image, cell, readings[cell])), readings;
+      if (tries == 2) {
+        stage.fail("a loss is silent: " + describe(image, cell, readings[cell]) + reading::text_of(*ranges));
+        return readings;
+      }
       reading::read_cells(stage, stage.main(), image, cell, cell + 1, readings);
     }
   }

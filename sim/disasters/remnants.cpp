@@ -108,6 +108,8 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
         if (!oid.is_remains()) {
           Version& newest = (oid.is_data() && LossNote::decode(found.note).fillable.any() ? noted_ : newest_)[oid];
           newest = std::max(newest, version);
+          if (!oid.is_data() && LossNote::decode(found.note).fillable.none())
+            before_rebuild_[oid] = std::max(before_rebuild_[oid], version);
         }
         copies[oid.original()].push_back(
             {{machine.id(), number},
@@ -131,6 +133,20 @@ bool Remnants::is_intact(const cluster::Vdi& entry, Oid oid, const Copies& copie
   const Version whole = newest_.contains(oid) ? newest_.at(oid) : Version{};
   return (!newest_.contains(oid) || has(whole)) &&
          (!noted_.contains(oid) || noted_.at(oid) < whole || has(noted_.at(oid)));
+}
+
+// The last copy of an index from before its rebuild is destroyed now, and only that copy knew the holes.
+bool Remnants::loses_witness(const cluster::Vdi& entry, const Copies& copies, const std::set<Drive>& destroyed) const {
+  const Oid oid = Oid::index_object(entry.vid, 0);
+  const auto old = before_rebuild_.find(oid);
+  if (old == before_rebuild_.end() || old->second == newest_.at(oid) || !copies.contains(oid)) return false;
+  bool exists = false;
+  for (const Copy& copy : copies.at(oid)) {
+    if (copy.version != old->second) continue;
+    if (!destroyed.contains(copy.drive)) return false;
+    exists = true;
+  }
+  return exists;
 }
 
 void Remnants::assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away) {
@@ -168,7 +184,9 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
           (cell.history[cell.flushed] == 0 ? is_intact(*vdi, own->first, copies, absent)
                                            : std::ranges::any_of(own->second, has_stamp)))
         continue;
-      cell.may_be_lost = cell.may_be_lost || !can_be_read(destroyed);
+      const auto has_no_witness = [&](const cluster::Vdi* entry) { return loses_witness(*entry, copies, destroyed); };
+      cell.may_be_lost = cell.may_be_lost || !can_be_read(destroyed) ||
+                         (cell.needs_witness && std::ranges::any_of(entries_read_by(state, *vdi), has_no_witness));
       cell.needs_witness = cell.needs_witness || !can_be_read(absent);
     }
   }

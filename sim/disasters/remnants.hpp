@@ -35,11 +35,14 @@ class Remnants {
   void add_copies(const NodeMachine& machine, Copies& copies);
   [[nodiscard]] bool is_intact(const cluster::Vdi& entry, Oid oid, const Copies& copies,
                                const std::set<Drive>& without) const;
+  [[nodiscard]] bool loses_witness(const cluster::Vdi& entry, const Copies& copies,
+                                   const std::set<Drive>& destroyed) const;
 
   Stage& stage_;
   Images& images_;
-  std::map<Oid, Version> newest_;  // that any drive was seen to have
-  std::map<Oid, Version> noted_;   // likewise, of versions that wait to be filled
+  std::map<Oid, Version> newest_;          // that any drive was seen to have
+  std::map<Oid, Version> noted_;           // likewise, of versions that wait to be filled
+  std::map<Oid, Version> before_rebuild_;  // of each index: the newest that was not rebuilt
 };
 
 }  // namespace sd::sim::disasters

@@ -74,7 +74,10 @@ void Faults::strike(const Aim& aim) {
 
 Time Faults::duration() {
   if (context_.plan.long_absences && !context_.calm && context_.one_in(4)) {
-    context_.timeouts_from = std::min(context_.timeouts_from, context_.now + seconds(28));
+    // A request may already be waiting for a shorter fault, and those behind it fail when it times out.
+    Time since = context_.now;
+    for (const Image& image : guests_.images) since = std::min(since, image.waiting_since());
+    context_.timeouts_from = std::min(context_.timeouts_from, since + seconds(28));
     return seconds(32 + context_.below(8));
   }
   return context_.one_in(2) ? context_.random.below(seconds(3)) : context_.some_time(seconds(8));

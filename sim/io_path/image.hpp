@@ -30,6 +30,7 @@ class Image {
   bool is_known_at(const Host& at) const;
   bool is_snapshot() const { return is_snapshot_; }
   std::size_t waiting() const { return pending_.size(); }
+  Time waiting_since() const { return pending_.empty() ? never : pending_.begin()->second.began; }
   const DeviceModel& model() const { return *model_; }
 
  private:
