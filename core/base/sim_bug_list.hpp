@@ -442,7 +442,7 @@
   X(salvage_trusts_stuck_log, "a salvage succeeds although the log has yet to record the loss of its drive")          \
   X(read_outlasts_entry, "a slow read ends in an entry that has become a snapshot and been deleted")                  \
   X(seed_must_vote, "voters at new addresses find each other only through a seed that votes")                         \
-  X(source_not_durable, "a current copy is overwritten from one that a power loss can make incomplete again")         \
+  X(source_not_durable, "a copy is overwritten from one that a power loss can make incomplete again")                 \
   X(extent_log_before_super, "a store that grows while it is created writes a log before any superblock")             \
   X(answer_deleted_heir, "a deleted snapshot serves a deleted child whose owner does not know that yet")              \
   X(read_needs_marker, "a read fails if a replica without a copy has no room for its marker")                         \

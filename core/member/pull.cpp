@@ -264,7 +264,7 @@ Next Pull::more() {
 
 void Pull::ask_differences() {
   Request request = ask(Request::Op::fetch_info);
-  request.fua = stages_ && !SD_BUG(source_not_durable);
+  request.fua = stages_;
   context_.out->requests.emplace_back(request_.source, std::move(request));
 }
 

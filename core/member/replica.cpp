@@ -369,6 +369,7 @@ void Replica::act(std::uint64_t id, Copying::Next next) {
   if (at != context_.copying.end() && at->second == id) context_.copying.erase(at);
   moved_ = moved_ || ended.holds_requests();
   update_reserve(ended, next.status);
+  if (ended.request().op == Request::Op::pull && next.status == Status::ok) context_.copy_ended_at = context_.now;
   if (ended.request().op == Request::Op::exclude && next.status == Status::no_space) refused_marker_ = true;
   Reply reply = context_.reply_to(ended.request(), next.status, next.info);
   reply.read = ended.blocks_read();

@@ -166,10 +166,14 @@ void Server::begin(std::uint64_t id, Served& served) {
       store.query(now, id, served.strips.empty() ? key : ObjectKey{r.oid, served.strips.back()}, out);
       return;
     case Op::flush: store.flush(now, id, out); return;
-    case Op::fetch_info:
-      served.step = r.fua ? Step::flush_for_puller : Step::look_for_puller;
-      r.fua ? store.flush(now, id, out) : store.query(now, id, key, out);
+    case Op::fetch_info: {
+      // The puller overwrites its copy, so a power loss must not make this one incomplete again.
+      const bool may_be_undone = r.previous != Version{} && context_.copy_ended_at >= context_.copies_flushed_before;
+      const bool flushes = (r.fua || may_be_undone) && !SD_BUG(source_not_durable);
+      served.step = flushes ? Step::flush_for_puller : Step::look_for_puller;
+      flushes ? store.flush(now, id, out) : store.query(now, id, key, out);
       return;
+    }
     case Op::fetch: store.read_chunk(now, id, key, r.offset / limits::chunk_size, out); return;
     case Op::collect:
     case Op::remove:
@@ -297,6 +301,7 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
         answer(served, done.status, done);
         return true;
       }
+      context_.copies_flushed_before = std::max(context_.copies_flushed_before, served.began);
       served.step = Step::look_for_puller;
       context_.store.query(context_.now, id, {r.oid, r.strip}, context_.out->store);
       return false;

@@ -91,31 +91,32 @@ TEST(ReplicaFences, AQueryCannotFenceAFutureGeneration) {
 
 // Each takes a write that the other lacks, and is then its source.
 TEST(ReplicaPulls, ASourceThatHasJustPulledSurvivesAPowerLoss) {
-  expect_only_bug_breaks(SimBug::source_not_durable, [] {
-    Members m(2);
-    m.place();
-    const auto write = [&](NodeId at, Version version, Version previous) {
-      ObjectRequest request = request_for(ObjectRequest::Op::write, version);
-      request.previous = previous;
-      request.length = block;
-      request.payload.push_back(m.at(at).pattern(block, static_cast<std::uint8_t>(version.sequence)));
-      EXPECT_EQ(m.ask(at, std::move(request)).status, Status::ok);
-    };
-    const auto pull = [&](NodeId at, Version version, Version previous) {
-      ObjectRequest request = request_for(ObjectRequest::Op::pull, version);
-      request.previous = previous;
-      request.source = 3 - at;
-      EXPECT_EQ(m.ask(at, std::move(request)).status, Status::ok);
-    };
-    const Version v3{v2.generation, 3};
-    for (const NodeId each : {1, 2}) write(each, v1, {});
-    write(1, v2, v1);
-    pull(2, v2, v1);
-    write(2, v3, v2);
-    pull(1, v3, v2);
-    m.at(2).restart(true);
-    return m.at(2).query(oid).info.version == v3;
-  });
+  for (const bool is_current : {true, false})
+    expect_only_bug_breaks(SimBug::source_not_durable, [&] {
+      Members m(2);
+      if (is_current) m.place();
+      const auto write = [&](NodeId at, Version version, Version previous) {
+        ObjectRequest request = request_for(ObjectRequest::Op::write, version);
+        request.previous = previous;
+        request.length = block;
+        request.payload.push_back(m.at(at).pattern(block, static_cast<std::uint8_t>(version.sequence)));
+        EXPECT_EQ(m.ask(at, std::move(request)).status, Status::ok);
+      };
+      const auto pull = [&](NodeId at, Version version, Version previous) {
+        ObjectRequest request = request_for(ObjectRequest::Op::pull, version);
+        request.previous = previous;
+        request.source = 3 - at;
+        EXPECT_EQ(m.ask(at, std::move(request)).status, Status::ok);
+      };
+      const Version v3{v2.generation, 3};
+      for (const NodeId each : {1, 2}) write(each, v1, {});
+      write(1, v2, v1);
+      pull(2, v2, v1);
+      write(2, v3, v2);
+      pull(1, v3, v2);
+      m.at(2).restart(true);
+      return m.at(2).query(oid).info.version == v3;
+    });
 }
 
 // Until a first copy ends it has no version, like the leftover of a deleted VDI.
