@@ -63,9 +63,9 @@ class BlockPass {
   enum class Round : std::uint8_t { trim, rows, measure, merge };
   enum class Step : std::uint8_t { list, list_parent, look, survey, free, adopt, measure, done };
   struct Object {
-    bool listed = false;    // the entry has it
-    bool has_base = false;  // an ancestor has it too, so its holes hide data
-    bool offered = false;   // to the descendant
+    bool listed = false;   // the entry has it; after a loss, it may get others back during the pass
+    bool has_base = true;  // an ancestor may have it too, so its holes hide data
+    bool offered = false;  // to the descendant
     Layer layer;
     Blocks seen;     // of those that matter, by any VDI or snapshot
     Blocks below;    // held by any descendant

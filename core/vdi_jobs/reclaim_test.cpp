@@ -99,6 +99,38 @@ TEST_F(ReclaimTest, WaitingForAbsentNodesDoesNotLengthenThePause) {
   }
 }
 
+// An index that has returned after a loss restores a trim between the list and the look at the objects.
+TEST_F(ReclaimTest, ATombstoneThatWasNotListedStillHidesTheParentsData) {
+  state.level = layers_level;
+  apply(cluster::CreateVdi{"b", 3 * limits::object_size, 3});
+  apply(cluster::TakeOwnership{state.find("b")->vid, 1, 1, 0});
+  const cluster::DiskId parent = state.find("b")->disk();
+  apply(cluster::SnapshotVdi{parent, "kept"});
+  hidden = state.find("b")->disk();
+  apply(cluster::SnapshotVdi{hidden, "deleted"});
+  apply(cluster::SealVdi{hidden});
+  apply(cluster::DeleteVdi{hidden});
+  Reclaim reclaim(0, *std::as_const(state).find(hidden.vid), state);
+  Reclaim::Effects out;
+  reclaim.tick(seconds(1), out);
+  bool has_asked_the_child = false;
+  for (std::size_t i = 0; i < out.requests.size(); ++i) {
+    const auto [number, request] = out.requests[i];
+    ASSERT_NE(request.kind, IoRequest::Kind::drop);
+    Payload reply;
+    if (request.kind == IoRequest::Kind::owners) {
+      reply.push_back(pool.copy_of(ObjectMap::encode_answer({{request.vid}, {parent.vid}, {request.vid}})));
+    } else {
+      const bool is_hidden = request.vid == hidden.vid;
+      has_asked_the_child = has_asked_the_child || !is_hidden;
+      for (std::uint64_t object = 0; object < request.length; ++object)
+        reply.push_back((is_hidden ? Layer{true, ~Pieces{0}, {}, 0} : Layer{}).encode(pool).front());
+    }
+    reclaim.on_answer(seconds(1), number, Status::ok, reply, out);
+  }
+  EXPECT_TRUE(has_asked_the_child);
+}
+
 // Several children, each of which has the object itself. Replies come one at a time.
 class ReclaimSteps : public ReclaimTest {
  protected:
