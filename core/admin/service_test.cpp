@@ -178,6 +178,21 @@ TEST_F(ServiceTest, ANodeThatLagsDeniesNeitherALossNorARisk) {
   EXPECT_THAT(safety->risks[0].text, HasSubstr("lags behind"));
 }
 
+TEST_F(ServiceTest, ACloneAwaitsTheCutOfItsSource) {
+  format();
+  const Vid source = create("a", mb);
+  backend.apply(cluster::TakeOwnership{source, 1, 1, 0});
+  const cluster::DiskId frozen = backend.state().find(source)->disk();
+  ASSERT_TRUE(std::holds_alternative<VdiId>(ask(VdiClone{"a", "b"})));
+  const auto awaits_cut = [&] {
+    send(frame(encode_request({.tagged = true}, VdiDetails{"b"})));
+    return report_from<VdiDetailsPage>(std::get<Data>(responses().at(0).result)).value().entries.at(0).awaits_cut;
+  };
+  EXPECT_TRUE(awaits_cut());
+  backend.apply(cluster::SealVdi{frozen});
+  EXPECT_FALSE(awaits_cut());
+}
+
 // It may ask another node, which carries it out; then what it asked for here would happen a second time, and late.
 TEST_F(ServiceTest, WhatAClientThatIsGoneAskedForIsNotRepeated) {
   format();

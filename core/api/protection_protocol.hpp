@@ -37,11 +37,14 @@ struct VdiDetailsEntry {
   cluster::IoLimits limits = {};
   std::uint64_t token = 0;                                   // see cluster::VdiProperties
   bool durable_writes = false, pool_durable_writes = false;  // its own setting, and its pool's
+  bool awaits_cut = false;  // its parent is not sealed yet, so it may still get writes that were meant for the source
   static void fields(auto& s, auto&& f) {
     f(s.identity, s.vid, s.created_s, s.is_protected, s.read_only, s.pool_id, s.pool, s.next_pool, s.shared_pool,
       s.charged, s.limits);
   }
-  static void tagged_fields(auto& s, auto& f) { f.at(12)(s.token, s.durable_writes, s.pool_durable_writes); }
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(12)(s.token, s.durable_writes, s.pool_durable_writes, s.awaits_cut);
+  }
 };
 struct VdiDetailsPage {
   std::vector<VdiDetailsEntry> entries;

@@ -64,7 +64,8 @@ class Members {
   std::function<void(NodeId from, ObjectReply&)> on_answer = [](NodeId, ObjectReply&) {};
   // Before each answer of a member to another, all earlier ones of this one arrive once more.
   NodeId echoing = 0;
-  NodeId asking = owner;  // who sends the test's requests
+  NodeId stops_with_reply = 0;  // it writes nothing more once it has a reply
+  NodeId asking = owner;        // who sends the test's requests
 
   void deliver(NodeId from, NodeId to, ObjectReply reply) {
     members_.at(to)->replica->on_reply(now_, from, std::move(reply), members_.at(to)->fx);
@@ -127,6 +128,10 @@ class Members {
   bool settle(NodeId self, Member& member, std::optional<ObjectReply>& answer) {
     bool moved = false;
     member.replica->on_store(now_, member.fx);
+    if (self == stops_with_reply && !member.fx.replies.empty()) {
+      answer = std::move(member.fx.replies.front().second);
+      return true;
+    }
     member.bench.store->flush_batch(now_, member.fx.store);
     for (auto& op : std::exchange(member.fx.store.disk, {})) {
       member.bench.disk.submit(std::move(op));

@@ -53,6 +53,7 @@ Next Rebuild::on_store(StoreDone&& done) {
       if (done.status != Status::ok) fail(done.status);
       return more();
     case Step::ending: return on_ended(done);
+    case Step::removing: return --storing_ == 0 ? Next{Next::Kind::finished, Status::ok, ended_as_} : Next{};
     case Step::asking: break;
   }
   return {};
@@ -71,8 +72,8 @@ Next Rebuild::on_looked(const StoreDone& done) {
   }
   const bool whole = info.exists && !info.incomplete;
   if (whole && info.version == r.version) {
-    remove_other_strips();
-    if (!r.damaged) return {Next::Kind::finished, Status::ok, info};
+    if (!r.damaged) return finish(info);
+    remove_other_strips(false);
     r.length = ec::Geometry(r.redundancy).strip_size();
     r.op = Request::Op::repair;
     for (const StripAt& at : sources_) r.helpers.push_back(at.member);
@@ -112,10 +113,21 @@ Next Rebuild::on_marked(Status status) {
 }
 
 // What this member held before of the object is of no use any more.
-void Rebuild::remove_other_strips() {
-  for (const std::uint8_t strip : context_.store.strips(request_.oid))
-    if (strip != request_.strip)
-      context_.store.remove(context_.now, context_.jobs.insert(Ignored{}), {request_.oid, strip}, context_.out->store);
+void Rebuild::remove_other_strips(bool waits) {
+  for (const std::uint8_t strip : context_.store.strips(request_.oid)) {
+    if (strip == request_.strip) continue;
+    storing_ += waits ? 1 : 0;
+    const std::uint64_t ticket = waits ? id_ : context_.jobs.insert(Ignored{});
+    context_.store.remove(context_.now, ticket, {request_.oid, strip}, context_.out->store);
+  }
+}
+
+// The reply waits for the removals: after a crash, the marker of an exclusion could outrank the new strip.
+Next Rebuild::finish(const ObjectInfo& info) {
+  step_ = Step::removing;
+  ended_as_ = info;
+  remove_other_strips(true);
+  return storing_ == 0 ? Next{Next::Kind::finished, Status::ok, info} : Next{};
 }
 
 Next Rebuild::on_ended(const StoreDone& done) {
@@ -124,8 +136,7 @@ Next Rebuild::on_ended(const StoreDone& done) {
     return {Next::Kind::finished, done.status, done.info};
   }
   ++context_.stats.pulled_objects;
-  remove_other_strips();
-  return {Next::Kind::finished, Status::ok, done.info};
+  return finish(done.info);
 }
 
 // --- Answers of other members

@@ -29,7 +29,7 @@ class Rebuild final : public Copying {
   std::string_view check_state() const override;
 
  private:
-  enum class Step : std::uint8_t { mapping, looking, asking, marking, announcing, copying, ending };
+  enum class Step : std::uint8_t { mapping, looking, asking, marking, announcing, copying, ending, removing };
   static constexpr std::size_t chunks_at_once = 4;
   struct Chunk {
     std::uint32_t number = 0;
@@ -41,12 +41,13 @@ class Rebuild final : public Copying {
 
   bool waits_for_members() const override { return step_ == Step::asking || step_ == Step::copying; }
   void ask_again() override;
-  bool marked() const override { return step_ >= Step::announcing; }
+  bool marked() const override { return step_ >= Step::announcing && step_ != Step::removing; }
   Next look();
   Next on_looked(const StoreDone& done);
   Next on_marked(Status status);
   Next on_ended(const StoreDone& done);
-  void remove_other_strips();
+  void remove_other_strips(bool waits);
+  Next finish(const ObjectInfo& info);
   Next on_chunk(Chunk& chunk, const peer::StripAt& source, const Reply& reply);
   Next more();
   void ask_for(Chunk& chunk, const peer::StripAt& source);
@@ -66,6 +67,7 @@ class Rebuild final : public Copying {
   std::uint64_t chunks_left_ = 0;           // yet to ask for
   std::vector<Chunk> chunks_;               // asked for
   Version base_;
+  ObjectInfo ended_as_;
   RecentWrites recent_;
   std::string note_;
 };

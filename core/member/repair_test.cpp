@@ -261,6 +261,23 @@ TEST(Rebuilding, AStripThatMovesTakesFromItsOldHolderWhatOthersCannotMake) {
   EXPECT_EQ(StoreBench::text(read_block(m.at(4), 1, 0)), m.at(4).pattern(block, 1).text());
 }
 
+// The marker of an exclusion would outrank the new strip, which is of the same generation.
+TEST(Rebuilding, TheStripThatItReplacesStaysRemovedAfterACrash) {
+  Members m(3, Redundancy{2, 1}.policy());
+  for (const NodeId id : {1, 2}) m.at(id).store_empty({oid, static_cast<std::uint8_t>(id)}, v1);
+  m.at(3).store_empty({oid, 1}, v1);
+  ObjectRequest pull;
+  pull.op = ObjectRequest::Op::pull;
+  pull.version = v1;
+  pull.strip = 3;
+  pull.redundancy = {2, 1};
+  pull.strips = {{1, 1}, {2, 2}};
+  m.stops_with_reply = 3;
+  EXPECT_EQ(m.ask(3, pull).status, Status::ok);
+  m.at(3).restart(false);
+  EXPECT_EQ(m.at(3).store->strips(oid), std::vector<std::uint8_t>{3});
+}
+
 TEST(Rebuilding, AMemberThatWasAwayKeepsWhatOthersCannotMakeIfItIsUnchanged) {
   Members m(3, Redundancy{2, 1}.policy());
   ObjectRequest pull;

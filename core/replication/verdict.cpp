@@ -251,10 +251,7 @@ Verdict too_few_left(const Question& q) {
         return {};
   }
   Verdict verdict;
-  const auto adds_nothing = [&](const Answer& answer) {
-    return may_be_excluded(answer) || (q.declared_at != 0 && has_lost_nothing(q, answer));
-  };
-  if (given_up && (q.redundancy.coded() || std::ranges::all_of(q.answers, adds_nothing)))
+  if (given_up && (q.redundancy.coded() || std::ranges::all_of(q.answers, may_be_excluded)))
     verdict.outcome = Verdict::Outcome::given_up;
   return verdict;
 }
@@ -275,7 +272,8 @@ std::optional<Question> with_drives_explained(const Question& q) {
   std::optional<Question> explained;
   for (std::size_t i = 0; i < q.answers.size(); ++i) {
     const bool is_given_up = was_given_up_with_drive(q, q.answers[i]);
-    if (!is_given_up && !(q.answers[i].declared_lost && has_lost_nothing(q, q.answers[i]))) continue;
+    const bool misses_drive = q.answers[i].declared_lost || (q.answers[i].incomplete && !q.answers[i].ruined);
+    if (!is_given_up && !(misses_drive && has_lost_nothing(q, q.answers[i]))) continue;
     if (!explained) explained = q;
     Answer& answer = explained->answers[i];
     answer.incomplete = answer.ruined = answer.declared_lost = is_given_up;

@@ -78,7 +78,14 @@ class Run {
     const std::string name = clones ? tag : "a@" + tag;
     stage_.trace("run", "takes " + name);
     const Reply reply = clones ? stage_.call(client::VdiClone{"a", name}) : stage_.call(client::VdiSnapshot{"a", tag});
-    if (error_of(reply).empty() && images_.size() < 5) images_.push_back({name, images_.front().cells});
+    // Like `dog`, it waits for the cut: an owner that lags behind the log still writes to the frozen entry.
+    const auto is_cut = [&] {
+      const auto page =
+          protection::decoded<client::VdiDetailsPage>(stage_.call(client::VdiDetails{clones ? name : "a"}));
+      return page && !page->entries.empty() && !page->entries.front().awaits_cut;
+    };
+    if (error_of(reply).empty() && images_.size() < 5 && stage_.until(is_cut, seconds(3)))
+      images_.push_back({name, images_.front().cells});
   }
 
   // The owner of a deleted snapshot frees what it takes for unused, also while a node is away.

@@ -95,6 +95,8 @@ void clone(const Options& options, Client& client, const SnapshotArguments& argu
     client.call(client::VdiClone{source, arguments.other, arguments.pool});
     note_shared_pools(options, client, {arguments.other});
   }
+  // Until the source's owner has made the cut, it may put later writes of the source into the clone too.
+  while (details_of(client, arguments.other).awaits_cut) std::this_thread::sleep_for(std::chrono::milliseconds(10));
   print_made(options, client, arguments.other, fmt::format("Created VDI '{}' from '{}'.", arguments.other, source));
 }
 

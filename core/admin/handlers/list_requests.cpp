@@ -40,6 +40,7 @@ static VdiEntry listed_entry(const cluster::State& state, const cluster::Vdi& vd
 static VdiDetailsEntry details_of(const cluster::State& state, const cluster::Vdi& vdi, bool by_name) {
   const cluster::PoolId next = vdi.successor != 0 ? state.find(vdi.successor)->pool : vdi.pool;
   const cluster::Pool* shared = vdi.is_disk() || by_name ? shared_pool(state, vdi) : nullptr;
+  const cluster::Vdi* parent = state.find(vdi.parent);
   return {vdi.known_as,
           vdi.vid,
           vdi.created_s,
@@ -53,7 +54,8 @@ static VdiDetailsEntry details_of(const cluster::State& state, const cluster::Vd
           io_limits_of(state, vdi),
           vdi.token,
           vdi.durable_writes,
-          state.pools.at(vdi.pool).durable_writes};
+          state.pools.at(vdi.pool).durable_writes,
+          parent && !parent->sealed};
 }
 
 void ListRequests::add_status(VdiPage& page, bool by_name) {
