@@ -304,6 +304,34 @@ TEST(Rebuilding, AMemberThatWasAwayKeepsWhatOthersCannotMakeIfItIsUnchanged) {
   EXPECT_EQ(StoreBench::text(parity(1)), unchanged);
 }
 
+// Another node has stood in, and could not rebuild the block.
+TEST(Rebuilding, AMemberThatWasAwayKeepsABlockThatItsSubstituteHasLost) {
+  Members m(4, Redundancy{2, 1}.policy());
+  ObjectRequest pull;
+  pull.op = ObjectRequest::Op::pull;
+  pull.strip = 3;
+  pull.strips = {{1, 1}, {2, 2}};
+  for (const Version version : {v1, v2}) {
+    for (const auto& [id, strip] : pull.strips) {
+      const Slice data = m.at(id).pattern(version == v1 ? 2 * block : block, strip + version.sequence);
+      m.at(id).prepare({oid, strip}, version, pull.version, Prepare::put, 0, data);
+      m.at(id).settle({oid, strip}, version);
+      m.at(id).checkpoint();
+    }
+    pull.version = version;
+    if (version == v1) {
+      ASSERT_EQ(m.ask(3, pull).status, Status::ok);
+    }
+  }
+  const std::string unchanged = StoreBench::text(read_block(m.at(3), 3, 1));
+  (*m.at(1).disk.contents({FileKind::object, 1, oid.value}))[block] ^= std::byte{1};
+  EXPECT_EQ(m.ask(4, pull, 200).status, Status::ok);
+  EXPECT_EQ(read_block(m.at(4), 3, 1).status, Status::damaged);
+  pull.strips.push_back({4, 3});
+  EXPECT_EQ(m.ask(3, pull, 200).status, Status::ok);
+  EXPECT_EQ(StoreBench::text(read_block(m.at(3), 3, 1)), unchanged);
+}
+
 // The only other strip is not enough to repair the block. Peering must still be able to end.
 TEST(Rebuilding, ADamagedBlockWithoutASpareStripDoesNotFailThePull) {
   expect_only_bug_breaks(SimBug::repair_needs_spare_strip, [] {

@@ -30,20 +30,28 @@ bool StripGather::add(const Reply& reply) {
 }
 
 void StripGather::add_older(const StoreDone& chunk, BufferPool& pool) {
-  if (has(wanted_) || (chunk.status != Status::ok && chunk.status != Status::damaged)) return;
-  Strip older{.number = wanted_, .bad = 0xffff};
+  if (chunk.status != Status::ok && chunk.status != Status::damaged) return;
+  Strip older{.number = wanted_};
   each_block(chunk.chunks, chunk.damaged_blocks, {chunk.data.data(), chunk.data.size()},
              [&](std::uint32_t i, Slice&& bytes) { older.blocks[i] = std::move(bytes); });
+  // The node that has held this strip in the meantime may have recorded as lost what it could not rebuild.
+  if (!has(wanted_)) strips_.push_back({.number = wanted_, .bad = 0xffff});
+  Strip& same = *std::ranges::find(strips_, wanted_, &Strip::number);
   for (std::uint32_t i = 0; i < blocks_per_chunk; ++i) {
+    if (original(i)) continue;
     std::vector<const Strip*> from = good(i);
     from.push_back(&older);
     const auto proves = [&](const Strip& damaged) {
-      return damaged.crcs[i] && damaged.crcs[i] == crc32c(restore(from, damaged.number, i, pool).bytes());
+      if (!damaged.crcs[i]) return false;
+      if (damaged.number == wanted_)
+        return !older.blocks[i].empty() && damaged.crcs[i] == crc32c(older.blocks[i].bytes());
+      return from.size() == redundancy_.data &&
+             damaged.crcs[i] == crc32c(restore(from, damaged.number, i, pool).bytes());
     };
-    if (from.size() == redundancy_.data && std::ranges::any_of(strips_, proves))
-      older.bad &= static_cast<std::uint16_t>(~(1u << i));
+    if (std::ranges::none_of(strips_, proves)) continue;
+    same.bad &= static_cast<std::uint16_t>(~(1u << i));
+    same.blocks[i] = older.blocks[i];
   }
-  strips_.push_back(std::move(older));
 }
 
 bool StripGather::has(std::uint8_t strip) const {
