@@ -270,8 +270,10 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
     case Step::look_at_strips: return next_strip(id, served, std::move(done));
     case Step::each_strip:
       served.strips.pop_back();
-      if (done.status != Status::ok || served.strips.empty()) {
-        answer(served, done.status, done);
+      if (done.status == Status::behind) served.best = done;  // too new, but the others may not be
+      if ((done.status != Status::ok && done.status != Status::behind) || served.strips.empty()) {
+        const StoreDone& result = done.status == Status::ok && served.best ? *served.best : done;
+        answer(served, result.status, result);
         return true;
       }
       remove_strip(id, served);

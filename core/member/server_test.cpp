@@ -179,6 +179,15 @@ TEST(ReplicaLeftovers, ARemovalSparesTheCurrentStrip) {
   EXPECT_EQ(query(m).strip, 2);
 }
 
+// Otherwise each pass of the collector would learn the older one's version, and fail on the newer one.
+TEST(ReplicaLeftovers, ARemovalGoesOnAfterAStripThatIsTooNew) {
+  Members m(1, Redundancy{2, 1}.policy());
+  m.at(1).store_empty({oid, 1}, v1);
+  m.at(1).store_empty({oid, 2}, v2);
+  EXPECT_EQ(m.ask(1, request_for(ObjectRequest::Op::collect, v1)).status, Status::behind);
+  EXPECT_EQ(m.disks(1).strips(oid), std::vector<std::uint8_t>{2});
+}
+
 // The replica has a copy, and has lost flushed writes of the present epoch.
 ObjectReply query_after_lost_writes(Level level, bool is_incomplete = false) {
   Members m(1);
