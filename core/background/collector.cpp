@@ -354,7 +354,7 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
       if (!reply.exists || candidate.why == Why::own_index) break;
       if (candidate.why == Why::replaced_strip && (reply.incomplete || reply.strip == 0)) break;
       if (candidate.why == Why::replaced_strip) candidate.current_strip = reply.strip;
-      candidate.info.version = reply.newest().is_marker() ? Version{} : reply.newest();
+      candidate.info.version = reply.incomplete && reply.newest().is_marker() ? Version{} : reply.newest();
       if (candidate.why == Why::leftover && cluster::is_of_lost_changes(state_, candidate.info.version)) {
         found_lost_changes_ = state_.lost_changes == cluster::LostChanges::none;
         again_ = true;

@@ -100,6 +100,19 @@ TEST_F(CollectorTest, TheIndexOfAFormerDiskOfThatNumberNamesNothing) {
   EXPECT_EQ(look.oid, Oid::data(vid_, 0));
 }
 
+// Partial remains have the version of the marker from which they were made, but the store holds them as complete.
+TEST_F(CollectorTest, RemovesACompleteObjectWithTheVersionOfAMarker) {
+  store(Oid::data(vid_ + 1, 0), 5);
+  collector_->tick(0, true, out_);
+  const Version marker{Version::generation_of(5, 0), 0};
+  peer::ObjectReply reply;
+  reply.id = asked().id;
+  reply.exists = true;
+  reply.version = marker;
+  collector_->on_reply(0, self, std::move(reply), out_);
+  EXPECT_EQ(asked().version, marker);
+}
+
 TEST_F(CollectorTest, LeavesAnUnnamedObjectOfTheCurrentGeneration) { EXPECT_TRUE(leaves_a_copy_in_the_making()); }
 
 #ifdef SD_SIM_BUGS
