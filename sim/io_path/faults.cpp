@@ -50,6 +50,8 @@ void Faults::step(bool idle) {
     absence_ends_at_ = never;
     if (exposure_.needs_absent_members(cluster_.state())) allow_lost_writes(false);
   }
+  const auto has_learned = [&](const auto& each) { return cluster_.host(each.first).state.epoch() > each.second; };
+  if (std::erase_if(unaware_through_, has_learned) > 0) allow_lost_writes(false);
   if (context_.calm) return aim_.reset();
   if (idle) on_event("pause", 1, 1);
   if (aim_ && (idle || aim_->steps-- == 0)) strike(*std::exchange(aim_, {}));
@@ -116,7 +118,10 @@ bool Faults::stop(Host& at, bool power) {
   hurt(at);
   const Plan& plan = context_.plan;
   const bool exposed = power && (exposure_.may_lose_writes(at.id) || plan.lost_drives || plan.full || plan.tight);
-  if (exposed && hurt_.size() > spare_) allow_lost_writes(false);
+  if (!exposed || hurt_.size() <= spare_) return true;
+  allow_lost_writes(false);
+  for (const Host& other : cluster_.hosts)
+    if (plan.coded && other.alive()) unaware_through_[other.id] = cluster_.state().epoch();
   return true;
 }
 

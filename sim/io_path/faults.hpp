@@ -58,6 +58,8 @@ class Faults final : public Observer {
   std::optional<Aim> aim_;
   Exposure exposure_;
   Time absence_ends_at_ = never;
+  // Until a later epoch, these nodes may serve a strip's data that a power loss has made impossible to keep.
+  std::map<NodeId, std::uint64_t> unaware_through_;
   Time copies_differ_until_ = 0;                 // see lose_drive
   std::set<NodeId> hurt_;                        // members that may lack something, or not have it durably
   std::map<NodeId, std::set<Oid>> interrupted_;  // copies that a failed pull has left incomplete
