@@ -1,5 +1,6 @@
 // Requests at a node that may lag behind the cluster log.
 #include "core/admin/service_test.hpp"
+#include "core/compat/report.hpp"
 
 namespace sd::client {
 namespace service_test {

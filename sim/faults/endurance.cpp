@@ -78,7 +78,9 @@ void Endurance::impair() {
     std::ranges::sort(baseline_);
     usual_ = baseline_[baseline_.size() * 9 / 10];
   }
-  delay_ = std::clamp(20 * usual_, milliseconds(200), seconds(2));
+  // An owner that keeps unloading its VDIs may meet the node only in queries, which count as slow from 250 ms on.
+  const bool reloads = world_.config.limits.attached_idle_ms < 1000;
+  delay_ = std::clamp(20 * usual_, milliseconds(reloads ? 600 : 200), seconds(2));
   const std::uint32_t spare = unrecovered_ ? world_.config.copies - 1 : parity();
   const bool absences_only = unrecovered_ || victims_.size() > 1;
   for (const MachineId node : victims_) {
