@@ -89,6 +89,7 @@ void Collector::tick(Time now, bool may, Requests& out) {
   }
   if (!may || (!running_ && !is_due(now))) return;
   if (!running_) begin(now);
+  if (std::erase_if(candidates_, [&](const auto& each) { return is_number_reused(each.second); }) > 0) again_ = true;
   for (auto& [id, candidate] : candidates_)
     if (now - candidate.asked_at >= repeat_after) ask(now, id, candidate, out);
   if (page_.id != 0 && !page_.loaded && now - page_.asked_at >= repeat_after) ask_page(now, out);
@@ -188,6 +189,7 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
   const cluster::Vdi* vdi = state_.find(oid.vid());
   Candidate candidate;
   candidate.oid = oid;
+  candidate.created_index = vdi ? vdi->created_index : 0;
   if (!vdi) {
     candidate.why = Why::leftover;
   } else {
@@ -327,7 +329,7 @@ void Collector::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Reque
   if (reply.id == page_.id && page_.owner == Page::Owner::asked) return on_owner(now, from, reply, out);
   if (reply.id == page_.id) return on_page(now, from, reply, out);
   const auto at = candidates_.find(reply.id);
-  if (at == candidates_.end()) return;
+  if (at == candidates_.end() || is_number_reused(at->second)) return;  // the next tick drops it
   Candidate candidate = std::move(at->second);
   const Oid oid = candidate.oid;
   const bool current = reply.generation == state_.generation(oid.vid());
@@ -340,6 +342,12 @@ void Collector::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Reque
   candidates_.erase(at);
   take_step(now, std::move(candidate), reply, out);
   advance(now, out);
+}
+
+// The reason to remove the object does not hold for one of the new VDI.
+bool Collector::is_number_reused(const Candidate& candidate) const {
+  const cluster::Vdi* vdi = state_.find(candidate.oid.vid());
+  return vdi && vdi->created_index != candidate.created_index;
 }
 
 void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply& reply, Requests& out) {

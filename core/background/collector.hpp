@@ -77,6 +77,7 @@ class Collector {
     std::uint8_t current_strip = 0;  // replaced_strip: the one that stays
     ActingSet left;                  // to be asked yet; the last one is being asked
     Time asked_at = 0;
+    std::uint64_t created_index = 0;  // of the VDI that had the object's number at first; 0: none
   };
   struct Page {
     Vid vid = 0;
@@ -114,6 +115,7 @@ class Collector {
   peer::ObjectRequest page_request(peer::ObjectRequest::Op op) const;
   void ask_page(Time now, Requests& out);
   void on_page(Time now, NodeId from, const peer::ObjectReply& reply, Requests& out);
+  bool is_number_reused(const Candidate& candidate) const;
   void take_step(Time now, Candidate candidate, const peer::ObjectReply& reply, Requests& out);
   void repair_page(Requests& out);
   bool still_valid() const;

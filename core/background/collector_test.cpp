@@ -113,6 +113,23 @@ TEST_F(CollectorTest, RemovesACompleteObjectWithTheVersionOfAMarker) {
   EXPECT_EQ(asked().version, marker);
 }
 
+// The query is late, and meanwhile a new VDI has got the number and written the object.
+TEST_F(CollectorTest, LeavesALeftoverWhoseNumberIsInUseAgain) {
+  const cluster::State later = state_;
+  state_ = cluster::testing::some_members(1);
+  state_.apply(2, {0, 1, 0, cluster::Format{9, 1, false}});
+  store(Oid::index_object(vid_, 0), 1);
+  collector_->tick(0, true, out_);
+  peer::ObjectReply reply;
+  reply.id = asked().id;
+  state_ = later;
+  reply.generation = state_.generation(vid_);
+  reply.exists = true;
+  reply.version = written_at(21);
+  collector_->on_reply(0, self, std::move(reply), out_);
+  EXPECT_TRUE(out_.empty());
+}
+
 TEST_F(CollectorTest, LeavesAnUnnamedObjectOfTheCurrentGeneration) { EXPECT_TRUE(leaves_a_copy_in_the_making()); }
 
 #ifdef SD_SIM_BUGS
