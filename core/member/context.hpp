@@ -187,6 +187,7 @@ struct Context {
     return unreadable.size() < most && unreadable.insert(oid).second;
   }
   std::uint32_t staged_pulls = 0;  // among the jobs
+  // When the last pull ended, and when the last flush for a puller began.
   Time copy_ended_at = 0, copies_flushed_before = 1;
   SlotTable<Job> jobs;
   std::map<Oid, std::uint64_t> copying;  // the pull or repair of an object

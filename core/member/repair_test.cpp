@@ -204,6 +204,17 @@ TEST(Exclusion, SparesACopyThatWasCompletedMeanwhile) {
   EXPECT_FALSE(m.at(2).query(oid).info.incomplete);
 }
 
+// Of a 2:1 object whose data strips are at members 1 and 2.
+ObjectRequest parity_pull(Version version) {
+  ObjectRequest pull;
+  pull.op = ObjectRequest::Op::pull;
+  pull.version = version;
+  pull.strip = 3;
+  pull.redundancy = {2, 1};
+  pull.strips = {{1, 1}, {2, 2}};
+  return pull;
+}
+
 // A strip is rebuilt at `v1`, and one of its sources takes a later write in between.
 Status rebuild_while_a_source_changes() {
   Members m(3, Redundancy{2, 1}.policy());
@@ -218,12 +229,7 @@ Status rebuild_while_a_source_changes() {
     m.at(1).prepare({oid, 1}, v2, v1, Prepare::put, 0, m.at(1).pattern(block, 9));
     m.at(1).settle({oid, 1}, v2);
   };
-  ObjectRequest pull;
-  pull.op = ObjectRequest::Op::pull;
-  pull.version = v1;
-  pull.strip = 3;
-  pull.redundancy = {2, 1};
-  pull.strips = {{1, 1}, {2, 2}};
+  const ObjectRequest pull = parity_pull(v1);
   const Status status = m.ask(3, pull).status;
   EXPECT_TRUE(written);
   return status;
@@ -266,12 +272,7 @@ TEST(Rebuilding, TheStripThatItReplacesStaysRemovedAfterACrash) {
   Members m(3, Redundancy{2, 1}.policy());
   for (const NodeId id : {1, 2}) m.at(id).store_empty({oid, static_cast<std::uint8_t>(id)}, v1);
   m.at(3).store_empty({oid, 1}, v1);
-  ObjectRequest pull;
-  pull.op = ObjectRequest::Op::pull;
-  pull.version = v1;
-  pull.strip = 3;
-  pull.redundancy = {2, 1};
-  pull.strips = {{1, 1}, {2, 2}};
+  const ObjectRequest pull = parity_pull(v1);
   m.stops_with_reply = 3;
   EXPECT_EQ(m.ask(3, pull).status, Status::ok);
   m.at(3).restart(false);
@@ -280,10 +281,7 @@ TEST(Rebuilding, TheStripThatItReplacesStaysRemovedAfterACrash) {
 
 TEST(Rebuilding, AMemberThatWasAwayKeepsWhatOthersCannotMakeIfItIsUnchanged) {
   Members m(3, Redundancy{2, 1}.policy());
-  ObjectRequest pull;
-  pull.op = ObjectRequest::Op::pull;
-  pull.strip = 3;
-  pull.strips = {{1, 1}, {2, 2}};
+  ObjectRequest pull = parity_pull({});
   const auto write_data = [&](Version version, std::uint32_t length, unsigned pattern) {
     for (const auto& [id, strip] : pull.strips) {
       m.at(id).prepare({oid, strip}, version, pull.version, Prepare::put, 0, m.at(id).pattern(length, pattern + strip));
@@ -307,10 +305,7 @@ TEST(Rebuilding, AMemberThatWasAwayKeepsWhatOthersCannotMakeIfItIsUnchanged) {
 // Another node has stood in, and could not rebuild the block.
 TEST(Rebuilding, AMemberThatWasAwayKeepsABlockThatItsSubstituteHasLost) {
   Members m(4, Redundancy{2, 1}.policy());
-  ObjectRequest pull;
-  pull.op = ObjectRequest::Op::pull;
-  pull.strip = 3;
-  pull.strips = {{1, 1}, {2, 2}};
+  ObjectRequest pull = parity_pull({});
   for (const Version version : {v1, v2}) {
     for (const auto& [id, strip] : pull.strips) {
       const Slice data = m.at(id).pattern(version == v1 ? 2 * block : block, strip + version.sequence);
@@ -330,6 +325,25 @@ TEST(Rebuilding, AMemberThatWasAwayKeepsABlockThatItsSubstituteHasLost) {
   pull.strips.push_back({4, 3});
   EXPECT_EQ(m.ask(3, pull, 200).status, Status::ok);
   EXPECT_EQ(StoreBench::text(read_block(m.at(3), 3, 1)), unchanged);
+}
+
+// No strip has the block intact, so nothing can be decoded. The substitute's checksum proves the older block.
+TEST(Rebuilding, AMemberThatWasAwayKeepsABlockThatIsDamagedAtItsSubstitute) {
+  Members m(4, Redundancy{2, 1}.policy());
+  const auto put = [&](NodeId id, std::uint8_t strip, Version version) {
+    m.at(id).prepare({oid, strip}, version, {}, Prepare::put, 0, m.at(id).pattern(block, strip));
+    m.at(id).settle({oid, strip}, version);
+    m.at(id).checkpoint();
+  };
+  put(3, 3, v1);
+  ObjectRequest pull = parity_pull(v2);
+  pull.strips.push_back({4, 3});
+  for (const auto& [id, strip] : pull.strips) {
+    put(id, strip, v2);
+    (*m.at(id).disk.contents({FileKind::object, strip, oid.value}))[5] ^= std::byte{1};
+  }
+  EXPECT_EQ(m.ask(3, pull, 200).status, Status::ok);
+  EXPECT_EQ(StoreBench::text(read_block(m.at(3), 3, 0)), m.at(3).pattern(block, 3).text());
 }
 
 // The only other strip is not enough to repair the block. Peering must still be able to end.
@@ -357,10 +371,7 @@ TEST(Rebuilding, ADamagedBlockWithoutASpareStripDoesNotFailThePull) {
 // first chunk, that would mean holes. Returns the parity strip's first block.
 std::string parity_after_a_change_of_one_strip(bool echo) {
   Members m(3, Redundancy{2, 1}.policy());
-  ObjectRequest pull;
-  pull.op = ObjectRequest::Op::pull;
-  pull.strip = 3;
-  pull.strips = {{1, 1}, {2, 2}};
+  ObjectRequest pull = parity_pull({});
   for (const Version version : {v1, v2}) {
     for (const auto& [id, strip] : pull.strips) {
       const bool changes = version == v1 || strip == 1;

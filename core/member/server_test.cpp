@@ -119,13 +119,18 @@ TEST(ReplicaPulls, ASourceThatHasJustPulledSurvivesAPowerLoss) {
     });
 }
 
+StoreBench& begin_first_copy(Members& m) {
+  StoreBench& b = m.at(1);
+  b.store->begin_sync(b.now, ++b.ticket, oid, b.fx);
+  EXPECT_EQ(b.wait(b.ticket).status, Status::ok);
+  return b;
+}
+
 // Until a first copy ends it has no version, like the leftover of a deleted VDI.
 TEST(ReplicaLeftovers, AQueryDoesNotRemoveACopyThatEndsMeanwhile) {
   expect_only_bug_breaks(SimBug::forget_finished_copy, [] {
     Members m(1);
-    StoreBench& b = m.at(1);
-    b.store->begin_sync(b.now, ++b.ticket, oid, b.fx);
-    EXPECT_EQ(b.wait(b.ticket).status, Status::ok);
+    StoreBench& b = begin_first_copy(m);
     m.send(1, request_for(ObjectRequest::Op::query));
     b.store->end_sync(b.now, ++b.ticket, oid, v1, {}, b.fx);
     EXPECT_EQ(b.wait(b.ticket).status, Status::ok);
@@ -152,9 +157,7 @@ TEST(ReplicaLeftovers, AQueryDoesNotEndAFirstCopy) {
 TEST(ReplicaLeftovers, AQueryLeavesTheMarkerThatReplacesAFailedFirstCopy) {
   expect_only_bug_breaks(SimBug::query_removes_new_copy, [] {
     Members m(1);
-    StoreBench& b = m.at(1);
-    b.store->begin_sync(b.now, ++b.ticket, oid, b.fx);
-    EXPECT_EQ(b.wait(b.ticket).status, Status::ok);
+    StoreBench& b = begin_first_copy(m);
     b.store->give_up_sync(oid);
     m.send(1, request_for(ObjectRequest::Op::exclude, v1));
     query(m);

@@ -85,6 +85,13 @@ void snapshot(const Options& options, Client& client, const SnapshotArguments& a
   print_made(options, client, name, fmt::format("Created snapshot '{}'.", name));
 }
 
+// Until the source's owner has made the cut, it may put later writes of the source into the clone too.
+void await_cut(Client& client, const std::string& name) try {
+  while (details_of(client, name).awaits_cut) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+} catch (const CommandError& error) {
+  if (error.code != exit_code::missing) throw;  // the clone was made, and somebody has renamed or deleted it since
+}
+
 void clone(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.other);
   const std::string source = arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag);
@@ -95,8 +102,7 @@ void clone(const Options& options, Client& client, const SnapshotArguments& argu
     client.call(client::VdiClone{source, arguments.other, arguments.pool});
     note_shared_pools(options, client, {arguments.other});
   }
-  // Until the source's owner has made the cut, it may put later writes of the source into the clone too.
-  while (details_of(client, arguments.other).awaits_cut) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  await_cut(client, arguments.other);
   print_made(options, client, arguments.other, fmt::format("Created VDI '{}' from '{}'.", arguments.other, source));
 }
 
