@@ -1,8 +1,10 @@
 #include "apps/csi/session.hpp"
 
 #include <algorithm>
+#include <thread>
 
 #include "apps/csi/names.hpp"
+#include "runtime/os/clock.hpp"
 
 namespace sd::csi {
 
@@ -105,6 +107,16 @@ client::VdiEntry Session::snapshot(const std::string& id) {
 
 std::vector<client::RegistrationEntry> Session::registrations(const std::string& volume) {
   return report<client::HolderPage>(client::VdiHolders{0, volume}).entries.at(0).registered;
+}
+
+void Session::await_cut(const std::string& name) {
+  const auto is_cut = [&] {
+    return is_snapshot_id(name) ? snapshot(name).ready : !volume(name).status.details.awaits_cut;
+  };
+  const Time deadline = runtime::steady_now() + milliseconds(retry_.timeout_ms);
+  for (; !is_cut(); std::this_thread::sleep_for(std::chrono::milliseconds(20)))
+    if (runtime::steady_now() >= deadline)
+      refuse(Code::ABORTED, "'{}' is not complete yet; if this persists, run `dog cluster check`", name);
 }
 
 runtime::ClusterClient Session::client_of(const client::NodeEntry& node) const {

@@ -39,9 +39,11 @@ class Session {
   client::VdiEntry snapshot(const std::string& id);               // likewise
   std::vector<client::RegistrationEntry> registrations(const std::string& volume);
 
+  // Returns once the owner of a snapshot's or clone's source has made the cut, so that no later write can reach it.
+  void await_cut(const std::string& name);
+
   // Another connection, with short timeouts. Any thread may call this.
   runtime::ClusterClient client_of(const client::NodeEntry& node) const;
-  int timeout_s() const { return retry_.timeout_ms / 1000; }
 
  private:
   static constexpr runtime::RetryPolicy on_this_node{};  // for lookups, which another node could answer from old state

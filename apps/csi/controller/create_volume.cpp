@@ -67,6 +67,7 @@ class Creation {
 
   // A clone begins with the size and redundancy of its source, and shares data in the source's pool.
   void adapt_clone(Session& session) const {
+    session.await_cut(draft_);
     const client::VdiEntry draft = session.volume(draft_);
     if (const std::uint64_t size = size_in(range_, std::max(draft.size, least_)); size > draft.size)
       session.call(client::VdiResize{draft_, size});

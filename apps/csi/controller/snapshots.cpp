@@ -1,13 +1,11 @@
 #include "apps/csi/controller/snapshots.hpp"
 
 #include <set>
-#include <thread>
 
 #include "apps/csi/controller/listing.hpp"
 #include "apps/csi/controller/parameters.hpp"
 #include "apps/csi/names.hpp"
 #include "core/cluster/groups.hpp"
-#include "runtime/os/clock.hpp"
 
 namespace sd::csi {
 
@@ -60,11 +58,7 @@ Ids cut_once(Session& session, SpaceCheck& space, const std::vector<std::string>
   } else if (found != wanted) {
     refuse(Code::ALREADY_EXISTS, "the name is taken by '{}', with other volumes; choose another", *found.begin());
   }
-  const Time deadline = runtime::steady_now() + seconds(session.timeout_s());
-  for (const std::string& id : wanted)
-    for (; !session.snapshot(id).ready; std::this_thread::sleep_for(std::chrono::milliseconds(20)))
-      if (runtime::steady_now() >= deadline)
-        refuse(Code::ABORTED, "'{}' is not complete yet; if this persists, run `dog cluster check`", id);
+  for (const std::string& id : wanted) session.await_cut(id);
   return wanted;
 }
 

@@ -298,6 +298,30 @@ def test_a_retry_is_aborted_while_the_first_call_runs(cluster, start_controller)
         resume.set()
 
 
+def test_a_clone_is_not_reported_before_the_owner_of_its_source_has_made_the_cut(cluster, start_controller):
+    nodes = cluster.start(3, *LIGHT, "--heartbeat-timeout", "600000")
+    leader = next(each["address"] for each in nodes[0].dog("node", "list") if each["leader"])
+    owner, other = [node for node in nodes if f"{HOST}:{node.port}" != leader][:2]
+    other.dog("vdi", "create", "source", "16M")
+    guest = connect(owner, "source")
+    guest.pwrite(b"x" * 512, 0)
+    owner.process.send_signal(signal.SIGSTOP)
+    csi = start_controller("-a", leader, "--timeout", 2)
+    with ThreadPoolExecutor() as threads:
+        try:
+            by_dog = threads.submit(other.dog, "vdi", "clone", "source", "by-dog")
+            wait_until("dog's request", lambda: other.run_dog("vdi", "list", "by-dog").returncode == 0)
+            with refused("ABORTED"):
+                csi.create("a", 16, "source")
+            assert not by_dog.done()
+        finally:
+            owner.process.send_signal(signal.SIGCONT)
+        by_dog.result()
+    clones = ["by-dog", start_controller("-a", leader).create("a", 16, "source")]
+    guest.pwrite(b"y" * 512, 0)
+    assert [bytes(connect(other, clone).pread(512, 0)) for clone in clones] == [b"x" * 512] * 2
+
+
 def test_a_node_without_a_majority_is_not_believed(cluster, csi, start_controller):
     volume = csi.create("a")
     connect(cluster.nodes[1], volume).pwrite(b"x" * 512, 0)
