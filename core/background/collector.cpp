@@ -334,6 +334,7 @@ void Collector::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Reque
   const Oid oid = candidate.oid;
   const bool current = reply.generation == state_.generation(oid.vid());
   const bool answered = reply.status == Status::ok || candidate.step == Candidate::Step::collect ||
+                        (candidate.step == Candidate::Step::look && reply.status == Status::busy) ||
                         (candidate.step == Candidate::Step::repair && reply.status == Status::damaged);
   if (!current || from != asked(candidate) || !answered) {
     at->second = std::move(candidate);
@@ -359,7 +360,8 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
   };
   switch (candidate.step) {
     case Candidate::Step::look:
-      if (!reply.exists || candidate.why == Why::own_index) break;
+      if (reply.status == Status::busy) again_ = true;
+      if (reply.status == Status::busy || !reply.exists || candidate.why == Why::own_index) break;
       if (candidate.why == Why::replaced_strip && (reply.incomplete || reply.strip == 0)) break;
       if (candidate.why == Why::replaced_strip) candidate.current_strip = reply.strip;
       candidate.info.version = reply.incomplete && reply.newest().is_marker() ? Version{} : reply.newest();

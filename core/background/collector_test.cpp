@@ -130,6 +130,20 @@ TEST_F(CollectorTest, LeavesALeftoverWhoseNumberIsInUseAgain) {
   EXPECT_TRUE(out_.empty());
 }
 
+TEST_F(CollectorTest, ComesBackToALeftoverThatWasBusy) {
+  store(Oid::index_object(vid_, 0), 1);
+  for (const Status status : {Status::busy, Status::ok}) {
+    const Time now = status == Status::ok ? seconds(10) : 0;
+    collector_->tick(now, true, out_);
+    peer::ObjectReply reply;
+    reply.id = asked().id;
+    reply.generation = state_.generation(vid_);
+    reply.status = status;
+    collector_->on_reply(now, self, std::move(reply), out_);
+    EXPECT_EQ(collector_->done(), status == Status::ok);
+  }
+}
+
 TEST_F(CollectorTest, LeavesAnUnnamedObjectOfTheCurrentGeneration) { EXPECT_TRUE(leaves_a_copy_in_the_making()); }
 
 #ifdef SD_SIM_BUGS

@@ -200,6 +200,7 @@
   X(read_droppable_version, "a write that a full replica has refused is read, although it can still be dropped")      \
   X(zeros_need_index, "only the index shows that erasure-coded zeros hide a snapshot's data")                         \
   X(drop_doubted_object, "a deleted snapshot drops an empty object although its index may have lost a trim")          \
+  X(remove_over_doubt, "an object is removed as empty although it shares blocks that may be older")                   \
   X(release_refilled, "a deleted snapshot is released although lost data has come back to it")                        \
   X(footprint_stays, "an owner writes an entry of the index that the footprint in the log does not cover")            \
   X(copy_doubted_blocks, "a child copies blocks that may be older from its snapshot, and records nothing")            \

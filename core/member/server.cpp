@@ -287,6 +287,8 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
         // A first copy that is in flight looks the same, and an exclusion may have replaced the leftover meanwhile.
         const bool is_in_use = context_.copying.contains(r.oid) || context_.reserve.is_excluded(r.oid);
         if (!is_in_use || SD_BUG(query_removes_new_copy)) context_.forget(r.oid);
+        if (is_in_use && r.asker == peer::Asker::collector && served.from == context_.self)
+          done.status = Status::busy;  // it must come back
         done.info = {};
         done.note.clear();
         done.pending.clear();

@@ -154,6 +154,30 @@ TEST(ReplicaLeftovers, AQueryDoesNotEndAFirstCopy) {
   });
 }
 
+TEST(ReplicaLeftovers, TheCollectorIsToldIfACopyInFlightKeepsItsQueryFromRemovingOne) {
+  Members m(2);
+  m.place();
+  EXPECT_TRUE(takes_first_write(m));
+  constexpr std::uint64_t look_id = 1000;
+  std::optional<Status> status;
+  m.on_request = [&](NodeId, const ObjectRequest& request) {
+    if (request.op != ObjectRequest::Op::fetch) return;
+    ObjectRequest look = request_for(ObjectRequest::Op::query);
+    look.id = look_id;
+    look.asker = peer::Asker::collector;
+    m.asking = 2;
+    m.send(2, std::move(look));
+    m.asking = members_test::owner;
+  };
+  m.on_answer = [&](NodeId from, const ObjectReply& reply) {
+    if (from == 2 && reply.id == look_id) status = reply.status;
+  };
+  ObjectRequest pull = request_for(ObjectRequest::Op::pull, v1);
+  pull.source = 1;
+  EXPECT_EQ(m.ask(2, std::move(pull)).status, Status::ok);
+  EXPECT_EQ(status, Status::busy);
+}
+
 TEST(ReplicaLeftovers, AQueryLeavesTheMarkerThatReplacesAFailedFirstCopy) {
   expect_only_bug_breaks(SimBug::query_removes_new_copy, [] {
     Members m(1);

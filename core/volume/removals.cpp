@@ -116,7 +116,9 @@ void Removals::run() {
 // The operation loads the index page and peers the object. Strips have no block map: there it is a recall of nobody's
 // write.
 void Removals::begin(std::uint32_t index) {
-  if (!attempts_.try_emplace(index).second) return note(index);
+  const auto [attempt, is_new] = attempts_.try_emplace(index);
+  if (!is_new) return note(index);
+  attempt->second.inherits_doubt = inherited_doubt(index) != cluster::Doubt::none;
   Op op;
   op.blocks = !context_.data_redundancy.coded();
   op.kind = op.blocks ? Op::Kind::read : Op::Kind::recall;
@@ -148,11 +150,22 @@ Removals::Outcome Removals::next_stage(std::uint32_t index, Attempt& attempt) {
   if (!index_.has_own(index) || index_.entry(index).doubted) return Outcome::keep;
   if (const replication::Object* known = objects_.find(Oid::data(context_.vid, index)); known && known->note)
     return Outcome::keep;
+  // A tombstone would hide the ancestors' loss, and the data that a returning copy brings back.
+  if (index_.entry(index).missing != 0 && !SD_BUG(remove_over_doubt)) {
+    const cluster::Doubt doubt = inherited_doubt(index);
+    if (doubt == cluster::Doubt::older) return Outcome::keep;
+    if (doubt != cluster::Doubt::none || attempt.inherits_doubt) return Outcome::later;
+  }
   if (attempt.stage == Stage::mapping) return query(index, attempt);
   if (attempt.stage == Stage::querying) return confirm(index, attempt);
   const replication::Object* object = idle_object(index);
   const bool unchanged = object && (object->version == attempt.version || SD_BUG(remove_under_write));
   return unchanged ? drop(index, attempt) : Outcome::later;
+}
+
+cluster::Doubt Removals::inherited_doubt(std::uint32_t index) const {
+  const cluster::Vdi* vdi = context_.state.find(context_.vid);
+  return vdi ? cluster::inherited_doubt(context_.state, *vdi, index) : cluster::Doubt::none;
 }
 
 // Null unless it is peered, has nothing in flight and, with erasure coding, nothing pending.

@@ -13,6 +13,7 @@
 #include <optional>
 #include <vector>
 
+#include "core/cluster/loss_record.hpp"
 #include "core/volume/index.hpp"
 
 namespace sd::volume_detail {
@@ -70,6 +71,7 @@ class Removals {
   struct Attempt {
     Stage stage = Stage::mapping;
     Outcome outcome = Outcome::proceed;  // of the stage
+    bool inherits_doubt = false;         // when it began
     std::uint64_t op = 0;                // querying, confirming: the requests in flight
     Version version;                     // that was queried
     std::size_t empty = 0;               // replicas or strips without a block
@@ -88,6 +90,7 @@ class Removals {
   void send(const Attempt& attempt, replication::Op& op);
   Outcome judge_replica(std::uint32_t index, Attempt& attempt, const peer::ObjectReply& reply);
   void end_stage(std::uint32_t index, Outcome outcome);
+  [[nodiscard]] cluster::Doubt inherited_doubt(std::uint32_t index) const;
   const replication::Object* idle_object(std::uint32_t index) const;
 
   replication::Context& context_;

@@ -89,6 +89,12 @@ class Drill {
     }
   }
 
+  // The last piece of the first object, where no cell is.
+  void trim_unused_piece() {
+    insist(client::VdiDiscard{image_.name, limits::object_size - limits::piece_size, limits::piece_size});
+    stage_.pass(seconds(15));
+  }
+
   // The first block of every object but the first. Some of the writes must be refused.
   void write_in_vain() {
     std::uint32_t refused = 0;

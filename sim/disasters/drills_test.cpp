@@ -279,6 +279,31 @@ TEST(LostIndex, AHiddenEntryIsNotReleasedWithWhatHasComeBack) {
   });
 }
 
+// The snapshot's outdated index names no object, so the child's object seems to show nothing.
+TEST(LostIndex, OfASnapshotIsNotHiddenByTheRemovalOfAChildsEmptyObject) {
+  expect_only_with_bug(SimBug::remove_over_doubt, [] {
+    Drill drill({.objects = 2});
+    drill.write({0}, 2, 1);
+    const MachineId outdated = drill.index_holder();
+    drill.kill({outdated});
+    const MachineId current = drill.index_holder();
+    drill.write({0}, 1);
+    drill.snapshot();
+    Nodes lost = drill.holders([](Oid oid) { return oid.is_data() && oid.index() == 0; });
+    if (std::ranges::count(lost, current) == 0) lost.push_back(current);
+    drill.switch_recovery(false);
+    drill.kill(lost);
+    drill.start({outdated});
+    drill.declare(lost);
+    drill.drain(lost);
+    drill.switch_recovery(true);
+    drill.rest();
+    drill.trim_unused_piece();
+    drill.expect_wrong(0);
+    return drill.result();
+  });
+}
+
 TEST(LostIndex, ErasureCodedZerosStillHideTheSnapshot) {
   expect_only_with_bug(SimBug::zeros_need_index, [] {
     Drill drill({.nodes = 7, .data_strips = 2, .objects = 1});

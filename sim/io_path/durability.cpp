@@ -356,6 +356,11 @@ void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, 
   const Oid shared = Oid::data(hidden, object);
   const Blocks held = source.held & ~in_parity_only(shared, state.find(hidden)->redundancy(shared));
   const Blocks lost = freed & held & (has_own_blocks ? ~Blocks{} : source.covered.value_or(Blocks{}));
+  expect_covered(state, hidden, object, lost, step);
+}
+
+void DurabilityChecker::expect_covered(const cluster::State& state, Vid hidden, std::uint32_t object,
+                                       const Blocks& lost, const char* step) {
   for (const Vid child : state.children(hidden)) {
     const cluster::Vdi& vdi = *state.find(child);
     if (!is_current(state, child) || vdi.inherited <= std::uint64_t{object} * limits::object_size) continue;
@@ -368,9 +373,14 @@ void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, 
         return fail(std::string(step) + " takes block " + std::to_string(block) + " of object " +
                     std::to_string(object) + " from a child that still shares it");
     if (!own.covered) continue;  // an interrupted copy, which no index names
+    // A deleted child's write need not be durable if its own children cover the blocks.
+    Blocks left_to_children;
     expect_durable(state, step, [&](const Write& write) {
-      return (write.oid == oid || is_entry(write, child, object, object + 1)) && (write.change->covers & lost).any();
+      if (write.oid != oid && !is_entry(write, child, object, object + 1)) return false;
+      if (vdi.hidden && is_volatile(state, write)) left_to_children |= write.change->covers & lost;
+      return !vdi.hidden && (write.change->covers & lost).any();
     });
+    if (left_to_children.any()) expect_covered(state, child, object, left_to_children, step);
   }
 }
 
@@ -428,15 +438,19 @@ void DurabilityChecker::expect_durable(const cluster::State& state, const char* 
   });
 }
 
+bool DurabilityChecker::is_volatile(const cluster::State& state, const Write& write) {
+  // The owner has given up what was in flight in an earlier generation, or sends it again.
+  if (write.acknowledged == 0 && write.generation != state.generation(write.oid.vid())) return false;
+  const cluster::Vdi* vdi = state.find(write.oid.vid());
+  if (!vdi || vdi->deleting || write.generation < vdi->created_index || write.generation > state.generation_of(*vdi))
+    return false;
+  return (write.member_stopped || is_acting(state, *vdi, write.oid, write.member)) && !is_superseded(write);
+}
+
 void DurabilityChecker::expect_durable_everywhere(const cluster::State& state, const char* step,
                                                   const Filter& relied_on) {
   for (const Write& write : volatile_) {
-    // The owner has given up what was in flight in an earlier generation, or sends it again.
-    if (write.acknowledged == 0 && write.generation != state.generation(write.oid.vid())) continue;
-    const cluster::Vdi* vdi = !write.change->failed && relied_on(write) ? state.find(write.oid.vid()) : nullptr;
-    if (!vdi || vdi->deleting || write.generation < vdi->created_index || write.generation > state.generation_of(*vdi))
-      continue;
-    if ((!write.member_stopped && !is_acting(state, *vdi, write.oid, write.member)) || is_superseded(write)) continue;
+    if (write.change->failed || !relied_on(write) || !is_volatile(state, write)) continue;
     fail(std::string(step) + " relies on " + (write.of_guest ? "a guest's" : "the owner's") + " write to object " +
          to_string(write.oid) + " at " + std::to_string(write.offset) + "+" + std::to_string(write.length) +
          ", which is " + (write.acknowledged == 0 ? "in flight" : "not flushed") + " at " +

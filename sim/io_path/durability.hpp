@@ -115,6 +115,9 @@ class DurabilityChecker final : public Observer {
   void note_coverage(const cluster::State& state, const peer::ObjectRequest& request, Change& change);
   Blocks in_parity_only(Oid oid, Redundancy redundancy);
   void expect_durable(const cluster::State& state, const char* step, const Filter& relied_on);
+  void expect_covered(const cluster::State& state, Vid hidden, std::uint32_t object, const Blocks& lost,
+                      const char* step);
+  bool is_volatile(const cluster::State& state, const Write& write);
   void expect_durable_everywhere(const cluster::State& state, const char* step, const Filter& relied_on);
   void fail(const std::string& what) { context_.fail(what, Violation::Class::durability); }
 
