@@ -103,7 +103,7 @@ void DurabilityChecker::on_forwarded_reply(const Host& owner, NodeId gateway, co
   if (!origin || reply.status != Status::ok) return;
   expect_durable(owner.state, "a reply beside an excluded replica", [&](const Write& write) {
     const auto excludes = [&](const auto& each) {
-      return each.first.first == write.oid && each.second == write.generation;
+      return each.first.first == write.oid && each.first.second != write.member && each.second == write.generation;
     };
     return write.of_guest && write.change->origin == origin.mapped() && !write.member_left &&
            write.generation == owner.state.generation(write.oid.vid()) && std::ranges::any_of(excluded_, excludes);
