@@ -248,6 +248,7 @@ void DurabilityChecker::on_replied(const Host& at, const Arrival& arrival, const
   if (reply.status != Status::ok) return;
   const bool peers = request.op == ObjectOp::query && !request.blocks;  // that decides the fate of writes in flight
   if (peers) acknowledge(at.id, request.oid, reply.newest());
+  if (peers && !request.oid.is_data() && !reply.incomplete) on_index_found(at.id, request, reply.newest());
   std::erase_if(volatile_, [&](const Write& write) {
     const bool earlier = write.generation < request.generation, here = write.member == at.id;
     const bool flushed = request.op == ObjectOp::flush && here && !write.member_stopped &&
@@ -259,6 +260,22 @@ void DurabilityChecker::on_replied(const Host& at, const Arrival& arrival, const
                           write.version <= request.version;
     if (write.acknowledged == 0 && (flushed || decided)) doubt(write);
     return note_synced(write, flushed) || decided || replaced;
+  });
+}
+
+// Nothing relies on the earlier writes of an object whose entry every replica of the index has lost.
+void DurabilityChecker::on_index_found(NodeId member, const peer::ObjectRequest& query, Version version) {
+  IndexPeering& peering = index_peerings_[query.oid];
+  if (peering.generation != query.generation) peering = {query.generation, {}};
+  peering.found[member] = version;
+  if (!state_.find(query.vid)) return;
+  const ActingSet acting = cluster_.acting(query.oid);
+  std::erase_if(volatile_, [&](const Write& write) {
+    if (!write.oid.is_data() || write.oid.vid() != query.vid || write.generation >= query.generation) return false;
+    const auto has_lost_entry = [&](NodeId id) {
+      return peering.found.contains(id) && peering.found.at(id) < object_of(write).named_at;
+    };
+    return !acting.empty() && std::ranges::all_of(acting, has_lost_entry);
   });
 }
 
@@ -298,6 +315,7 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   const Oid oid = Oid::data(vdi.vid, object);
   const ObjectMap::Object entry = ObjectMap::entries_of(request.payload, vdi.vid).front();
   Object& known = objects_[oid];
+  if (vdi.parent == 0 && entry.owner == vdi.vid) known.named_at = request.version;
   if (entry == ObjectMap::Object{} || entry == ObjectMap::tombstone_of(vdi.vid))
     for (const Write& write : volatile_)
       if (write.oid == oid && !is_superseded(write)) write.change->removal = &change;

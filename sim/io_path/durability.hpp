@@ -35,7 +35,8 @@ namespace sd::sim::io_path {
 
 class DurabilityChecker final : public Observer {
  public:
-  DurabilityChecker(Context& context, const Cluster& cluster) : context_(context), state_(cluster.state()) {}
+  DurabilityChecker(Context& context, const Cluster& cluster)
+      : context_(context), cluster_(cluster), state_(cluster.state()) {}
 
  private:
   // What a version does, at all its members.
@@ -80,6 +81,12 @@ class DurabilityChecker final : public Observer {
     Pieces missing = ~Pieces{0};    // by the last one
     std::map<Version, Rows> rows;
     Version newest;
+    Version named_at;  // of the last index entry that names it, if the VDI has no parent
+  };
+  // The replies to an owner's queries for an index, in one generation.
+  struct IndexPeering {
+    std::uint64_t generation = 0;
+    std::map<NodeId, Version> found;
   };
   struct GuestRequest {
     IoRequest::Kind kind{};
@@ -107,6 +114,7 @@ class DurabilityChecker final : public Observer {
   void acknowledge(NodeId member, Oid oid, Version up_to);
   [[nodiscard]] bool is_superseded(const Write& write) const;
   void on_entry(const cluster::State& state, const peer::ObjectRequest& request, Change& change);
+  void on_index_found(NodeId member, const peer::ObjectRequest& query, Version version);
   Object& object_of(const Write& write);
   static bool note_synced(const Write& write, bool synced);
   void doubt(const Write& write);
@@ -122,11 +130,13 @@ class DurabilityChecker final : public Observer {
   void fail(const std::string& what) { context_.fail(what, Violation::Class::durability); }
 
   Context& context_;
+  const Cluster& cluster_;
   const cluster::State& state_;  // of the whole log
   std::vector<Write> volatile_;
   std::set<std::tuple<NodeId, Oid, Version>> sent_;
   std::map<std::pair<Oid, Version>, Change> changes_;
   std::map<Oid, Object> objects_;
+  std::map<Oid, IndexPeering> index_peerings_;
   std::map<Vid, std::uint64_t> created_;  // of the latest entry with each number
   std::set<std::tuple<std::uint64_t, std::uint64_t, std::uint64_t>> moves_;
   std::map<std::uint64_t, Pieces> trimmed_;         // whole, by object number: their index entries need no copy
