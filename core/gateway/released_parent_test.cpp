@@ -125,6 +125,34 @@ TEST(DeletedSnapshot, DoesNotServeAnOwnerThatHasMissedTheDeletionOfAChild) {
   });
 }
 
+// A reply arrives while another node owns the entry, between two of this node's periodic looks at it.
+TEST_F(ReleasedParent, IsReclaimedAfterABriefChangeOfItsOwner) {
+  const auto give_to = [&](NodeId node, Time at) {
+    cluster::Vdi& entry = state.vdis.at(parent.vid);
+    entry.owner = node;
+    entry.owner_index = entry.owner_since = ++state.applied;
+    gateway.on_state(at, effects);
+  };
+  const auto lists_parent = [&] {
+    return std::ranges::any_of(effects.volume.requests,
+                               [&](const auto& each) { return each.second.vid == parent.vid; });
+  };
+  state.vdis.at(parent.vid).size = std::uint64_t{2048} * limits::object_size;  // two batches
+  gateway.on_reply(now, 2, peer::GatewayReply{question, Status::io_error, {}}, effects);
+  give_to(1, now);
+  Time later = now;
+  while (!lists_parent() && later < seconds(10)) gateway.tick(later += milliseconds(100), effects);
+  effects = {};
+  give_to(2, later);
+  ASSERT_EQ(effects.messages.size(), 1u);
+  const std::uint64_t list = std::get<peer::GatewayRequest>(effects.messages[0].second).id;
+  const std::string owners = ObjectMap::encode_answer(std::vector<ObjectMap::Object>(1024));
+  gateway.on_reply(later, 2, peer::GatewayReply{list, Status::ok, {pool.copy_of(owners)}}, effects);
+  give_to(1, later);
+  while (!lists_parent() && later < seconds(20)) gateway.tick(later += milliseconds(100), effects);
+  EXPECT_TRUE(lists_parent());
+}
+
 // The failure is an endless loop.
 TEST_F(ReleasedParent, IsNotAskedWhenTheLeaseReturnsInTheSameStep) {
   gateway.set_serving(now, false, effects);

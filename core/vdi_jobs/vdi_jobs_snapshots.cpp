@@ -121,7 +121,11 @@ void VdiJobs::reclaim(Time now, Vid hidden, GatewayEffects& out) {
 
 void VdiJobs::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out) {
   const cluster::Vdi* vdi = state_.find(hidden);
-  if (!vdi || vdi->deleting || !owns(*vdi)) return;  // it is over at the next look
+  if (!vdi || vdi->deleting || !owns(*vdi)) {  // the job would wait for ever for replies, if the entry came back
+    reclaims_.erase(hidden);
+    reclaiming_.erase(hidden);
+    return;
+  }
   for (auto& [number, request] : from.requests) {
     if (request.kind == IoRequest::Kind::drop || request.kind == IoRequest::Kind::punch) {
       const std::uint64_t ticket = errands_.insert({hidden, number, Errand::For::reclaim}) | errand_bit;
