@@ -49,8 +49,15 @@ SectorHistory::Cluster* SectorHistory::find(OpId write) {
 SectorHistory::Verdict SectorHistory::judge(Verdict verdict) {
   if (searching_) return search() ? Verdict::ok : Verdict::stale;
   if (verdict != Verdict::stale || (!guessed_ && std::ranges::none_of(clusters_, &Cluster::may_repeat))) return verdict;
-  searching_ = true;
+  give_up_guesses();
   return search() ? Verdict::ok : verdict;
+}
+
+void SectorHistory::give_up_guesses() {
+  searching_ = true;
+  if (base_before_guess_.empty()) return;
+  base_ = std::exchange(base_before_guess_, {});
+  pinned_ = false;
 }
 
 void SectorHistory::begin_write(OpId op, bool zeros, Tick invoked, ClientId client, bool may_repeat) {
@@ -126,6 +133,7 @@ SectorHistory::Verdict SectorHistory::read(OpId value, Tick invoked, Tick return
   Cluster* cluster = find(value);
   if (!cluster) {
     if (base_.empty()) return Verdict::never_written;
+    if (std::ranges::count(base_before_guess_, value) > 0) give_up_guesses();
     if (!base_may_be(value)) return pinned_ ? Verdict::changed_base : Verdict::lost_durable;
     if (pinned_) {
       cluster = find(0);
@@ -148,11 +156,12 @@ SectorHistory::Verdict SectorHistory::read_zeros(Tick invoked, Tick returned) {
   std::size_t writers = base_may_be(0) ? 1 : 0;
   for (const Cluster& cluster : clusters_) writers += !cluster.base && cluster.value == 0;
   if (writers == 0) return base_.empty() || pinned_ ? Verdict::changed_base : Verdict::lost_durable;
-  if (writers > 1) guessed_ = true;
+  const bool follows_guess = std::exchange(guessed_, guessed_ || writers > 1);
   for (auto at = clusters_.rbegin(); at != clusters_.rend(); ++at)
     if (at->value == 0 && add_read(*at, invoked, returned)) return Verdict::ok;
   if (!base_present_ && base_may_be(0)) {
     base_present_ = true;
+    if (follows_guess) base_before_guess_ = base_;
     if (!base_.empty()) pin_base(0);
     Cluster base;
     base.base = true;
@@ -196,6 +205,7 @@ SectorHistory::Values SectorHistory::survivors(Tick flushed_before, ClientId cli
 }
 
 void SectorHistory::lose_power(Tick now, Tick flushed_before, bool all, std::span<const ClientId> clients) {
+  if (!base_before_guess_.empty()) base_ = std::exchange(base_before_guess_, {});
   const Values& base = flushed_before > base_tick_ || volatile_base_.empty() ? base_ : volatile_base_;
   std::erase_if(claims_, [&](const Claim& c) { return c.client != 0 && std::ranges::count(clients, c.client) == 0; });
   for (const ClientId client : clients)

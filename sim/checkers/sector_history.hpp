@@ -89,6 +89,7 @@ class SectorHistory {
   bool fits(const Cluster& changed) const;
   Cluster* find(OpId write);
   Verdict judge(Verdict verdict);
+  void give_up_guesses();
   bool add_read(Cluster& cluster, Tick invoked, Tick returned);
   Verdict read_zeros(Tick invoked, Tick returned);
   bool base_may_be(OpId value) const;
@@ -105,6 +106,7 @@ class SectorHistory {
   // What was open before `base_` was pinned. Where only some members had lost power, the value that was read may have
   // been volatile at the others: the next loss opens the choice again, unless a flush came in between.
   Values volatile_base_;
+  Values base_before_guess_;  // not empty: `base_` is pinned to zeros only if earlier guesses about zeros were right
   std::vector<Claim> claims_;
   Tick base_tick_ = 0;
   bool pinned_ = true;
