@@ -339,6 +339,25 @@ TEST(DeviceModel, PowerLossTakesNoFlushedWrite) {
   (void)b;
 }
 
+// The first read of zeros is given to write 3, and belongs to write 2.
+TEST(SectorHistory, AWrongGuessAboutZerosDoesNotDecideWhatSurvivedAPowerLoss) {
+  constexpr auto ok = SectorHistory::Verdict::ok;
+  SectorHistory sector;
+  sector.begin_write(1, false, 1);
+  EXPECT_EQ(sector.end_write(1, 2, false), ok);
+  sector.lose_power(3, 0, false);
+  sector.begin_write(2, true, 5);
+  EXPECT_EQ(sector.end_write(2, 6, false), ok);
+  sector.begin_write(3, true, 7);
+  EXPECT_EQ(sector.read(0, 8, 9), ok);
+  sector.begin_write(4, false, 10);
+  EXPECT_EQ(sector.end_write(4, 11, false), ok);
+  EXPECT_EQ(sector.end_write(3, 12, false), ok);
+  EXPECT_EQ(sector.read(0, 13, 14), ok);
+  EXPECT_EQ(sector.read(1, 4, 15), ok);
+  EXPECT_NE(sector.read(1, 16, 17), ok);
+}
+
 TEST(DeviceModel, PowerLossTakesNoFuaWrite) {
   Disk d;
   const OpId a = d.written();
