@@ -34,6 +34,7 @@ Next Pull::on_store(StoreDone&& done) {
       if (done.status != Status::ok) fail(done.status);
       return more();
     case Step::ending: return on_ended(done);
+    case Step::syncing: return {Next::Kind::finished, done.status, result_};
     case Step::asking:
     case Step::staging: break;
   }
@@ -113,7 +114,12 @@ Next Pull::on_ended(const StoreDone& done) {
   } else {
     context_.store.give_up_sync(key());
   }
-  return {Next::Kind::finished, done.status, done.info};
+  if (done.status != Status::ok || !stages_ || SD_BUG(source_not_durable))
+    return {Next::Kind::finished, done.status, done.info};
+  step_ = Step::syncing;
+  result_ = done.info;
+  context_.store.flush(context_.now, id_, context_.out->store);
+  return {};
 }
 
 Next Pull::on_look(const Look& look, StoreDone&& done) {
@@ -290,7 +296,7 @@ void Pull::ask_again() {
 std::string_view Pull::check_state() const {
   if (held_.size() > chunks_at_once) return "a pull remembers what it holds of the chunks that it has asked for only";
   if (step_ < Step::copying && storing_ > 0) return "nothing is stored before the object is marked as no copy";
-  if (step_ == Step::ending && (fetching() > 0 || storing_ > 0 || !search_->idle()))
+  if (step_ >= Step::ending && (fetching() > 0 || storing_ > 0 || !search_->idle()))
     return "a pull ends when everything is here";
   return Copying::check_state();
 }

@@ -3,8 +3,8 @@
 //   looking -> asking (what differs) -> marking (the object is no copy from now on) -> copying -> ending
 //
 // A copy that may have every acknowledged write must not depend on its source. Its chunks are fetched before the mark
-// (staging), and from the mark on the pull finishes in any generation. The source flushes first: if it has just ended a
-// pull itself, a power loss would otherwise leave both copies marked.
+// (staging), and from the mark on the pull finishes in any generation. It ends with a flush, or a later power loss
+// could keep the mark alone. The source flushes first, in case it has just ended a pull without one.
 //
 // Only chunks that changed since the version held here are copied; of those, only the blocks that differ (delta.hpp).
 // Blocks that are damaged at the source are searched for elsewhere; what nobody has is known to be lost.
@@ -32,7 +32,7 @@ class Pull final : public Copying {
   std::string_view check_state() const override;
 
  private:
-  enum class Step : std::uint8_t { mapping, looking, asking, staging, marking, announcing, copying, ending };
+  enum class Step : std::uint8_t { mapping, looking, asking, staging, marking, announcing, copying, ending, syncing };
   static constexpr std::size_t chunks_at_once = 8;
   static constexpr std::uint32_t max_staged_pulls = 64;  // of a node: 256 MB
   struct Chunk {
@@ -66,6 +66,7 @@ class Pull final : public Copying {
   std::uint64_t chunks_left_ = 0;             // yet to ask for
   std::uint64_t asked_[chunks_at_once] = {};  // chunk + 1 of each fetch under way, by place
   Version base_;
+  ObjectInfo result_;
   RecentWrites recent_;
   std::string note_;
   bool with_delta_ = false;  // what is held already is worth a look

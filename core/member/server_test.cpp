@@ -119,6 +119,26 @@ TEST(ReplicaPulls, ASourceThatHasJustPulledSurvivesAPowerLoss) {
     });
 }
 
+TEST(ReplicaPulls, ACurrentCopyThatHasCaughtUpSurvivesAPowerLoss) {
+  expect_only_bug_breaks(SimBug::source_not_durable, [] {
+    Members m(2);
+    m.place();
+    const Slice data = m.at(1).pattern(block, 1);
+    m.at(1).write(oid, v1, {}, 0, data);
+    m.at(1).write(oid, v2, v1, block, data);
+    m.at(2).write(oid, v1, {}, 0, m.at(2).pattern(block, 1));
+    m.at(2).checkpoint();
+    ObjectRequest pull = request_for(ObjectRequest::Op::pull, v2);
+    pull.previous = v1;
+    pull.source = 1;
+    m.stops_with_reply = 2;
+    EXPECT_EQ(m.ask(2, std::move(pull)).status, Status::ok);
+    m.at(2).restart(true);
+    const ObjectInfo info = m.at(2).query(oid).info;
+    return info.version == v2 && !info.incomplete;
+  });
+}
+
 StoreBench& begin_first_copy(Members& m) {
   StoreBench& b = m.at(1);
   b.store->begin_sync(b.now, ++b.ticket, oid, b.fx);
