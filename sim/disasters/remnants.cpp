@@ -158,8 +158,12 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
   absent.insert(away.begin(), away.end());
   for (Image& image : images_) {
     const cluster::Vdi* vdi = state.find(image.name);
+    // The log may still put a new entry, which has no index, before the loss.
+    const bool gets_entry = vdi && image.being_frozen == vdi->created_index;
     for (std::size_t number = 0; vdi && number < image.cells.size(); ++number) {
       Cell& cell = image.cells[number];
+      cell.may_be_lost = cell.may_be_lost || (gets_entry && !destroyed.empty());
+      cell.needs_witness = cell.needs_witness || (gets_entry && !absent.empty());
       const auto index = static_cast<std::uint32_t>(number / cells_per_object);
       const auto has_stamp = [&](const Copy& copy) {
         // A parity equals a block whose neighbours are zeros, but nobody can know that without them.

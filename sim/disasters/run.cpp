@@ -64,6 +64,14 @@ class Run {
           "a", static_cast<std::uint8_t>(std::min(plan.cluster.nodes, plan.cluster.copies % 3 + 1))});
   }
 
+  Reply freeze(const client::SdRequest& request) {
+    const cluster::Vdi* vdi = stage_.main().state().find("a");
+    const std::uint64_t entry = vdi ? vdi->created_index : 0;
+    Reply reply = stage_.call(request);
+    if (!reply) images_.front().being_frozen = entry;
+    return reply;
+  }
+
   // The guest is paused.
   void change_snapshots() {
     const auto old = std::ranges::find_if(images_, &Image::is_snapshot);
@@ -77,7 +85,7 @@ class Run {
     const std::string tag = "s" + std::to_string(++snapshots_);
     const std::string name = clones ? tag : "a@" + tag;
     stage_.trace("run", "takes " + name);
-    const Reply reply = clones ? stage_.call(client::VdiClone{"a", name}) : stage_.call(client::VdiSnapshot{"a", tag});
+    const Reply reply = clones ? freeze(client::VdiClone{"a", name}) : freeze(client::VdiSnapshot{"a", tag});
     // Like `dog`, it waits for the cut: an owner that lags behind the log still writes to the frozen entry.
     const auto is_cut = [&] {
       const auto page =
@@ -93,8 +101,7 @@ class Run {
     guest_.pause();
     const std::string tag = "s" + std::to_string(++snapshots_);
     stage_.trace("run", "takes and deletes a@" + tag);
-    if (error_of(stage_.call(client::VdiSnapshot{"a", tag})).empty())
-      stage_.call(client::VdiDelete{"a@" + tag, false, 0});
+    if (error_of(freeze(client::VdiSnapshot{"a", tag})).empty()) stage_.call(client::VdiDelete{"a@" + tag, false, 0});
   }
 
   // --- The disaster

@@ -18,6 +18,16 @@ class Exposure final : public Observer {
     }
     return loses;
   }
+  // All replicas have lost an index entry that this owner wrote. Until it stops, it may still serve it from memory.
+  bool forgets_lost_entry(NodeId owner) {
+    bool forgets = false;
+    for (auto& [key, write] : writes_) {
+      if (write.owner != owner || key.first.is_data()) continue;
+      forgets = forgets || (write.lost_somewhere && write.holders.empty());
+      write.owner = 0;
+    }
+    return forgets;
+  }
   // A replica has lost some write. Enough others have it, but too few of them are up.
   bool needs_absent_members(const cluster::State& state) const {
     const auto is_up = [&](const auto& holder) { return state.is_up(holder.first); };
@@ -34,6 +44,7 @@ class Exposure final : public Observer {
     std::set<NodeId> unflushed;
     std::size_t needed = 1;
     bool lost_somewhere = false;
+    NodeId owner = 0;  // 0: it has stopped since
   };
 
   void on_arrived(const Host& at, const Arrival& arrival) override {
@@ -42,6 +53,7 @@ class Exposure final : public Observer {
     if (!is_change(request) && request.op != ObjectOp::pull) return;
     Write& write = writes_[{request.oid, request.version}];
     write.unflushed.insert(at.id);
+    write.owner = arrival.from;
     const cluster::Vdi* vdi = at.state.find(request.vid);
     if (request.strip != 0) write.needed = vdi ? vdi->redundancy(request.oid).data : peer::max_strips;
   }

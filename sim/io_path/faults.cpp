@@ -118,7 +118,7 @@ bool Faults::stop(Host& at, bool power) {
   hurt(at);
   const Plan& plan = context_.plan;
   const bool exposed = power && (exposure_.may_lose_writes(at.id) || plan.lost_drives || plan.full || plan.tight);
-  if (!exposed || hurt_.size() <= spare_) return true;
+  if (!exposure_.forgets_lost_entry(at.id) && (!exposed || hurt_.size() <= spare_)) return true;
   allow_lost_writes(false);
   for (const Host& other : cluster_.hosts)
     if (plan.coded && other.alive()) unaware_through_[other.id] = cluster_.state().epoch();
