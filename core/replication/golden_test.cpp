@@ -8,6 +8,7 @@
 //   a declared_lost 20                likewise, and an operator has declared that drive lost
 //   went_back a 20                    after its answer: it has lost writes of the epochs up to that one
 //   accepted 30                       an operator has accepted damage at that log index
+//   declared 30                       an operator has declared a loss at that log index
 //   a strip 2 10.0/6 10.0/7           of a strip: what is settled, then what is pending
 //   damaged a ; bad_sources b ; self a ; code 2:1 ; places a b c ; created 20 ; patience over
 //   judge
@@ -113,6 +114,8 @@ class Interpreter {
       q_.created_index = std::stoull(words[1]);
     } else if (what == "patience") {
       q_.patience_over = words[1] == "over";
+    } else if (what == "declared") {
+      q_.declared_at = std::stoull(words[1]);
     } else if (what == "accepted") {
       q_.declared_at = std::stoull(words[1]);
       for (Period& each : q_.periods) each.forced = each.log_index < q_.declared_at;

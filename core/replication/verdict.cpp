@@ -111,6 +111,10 @@ bool too_many_given_up(const Period& period, const Question& q) {
 
 bool is_whole(const Answer& answer) { return !answer.incomplete; }
 
+Version settled_version(const Answer& answer) {
+  return answer.earlier.empty() ? answer.version : answer.earlier.front();
+}
+
 // So many different strips can be had at this version; of copies, all are one.
 std::size_t strips_at(const Question& q, Version version) {
   std::uint32_t strips = 0;
@@ -190,10 +194,8 @@ bool may_drop_newer(const Question& q, Version winner) {
 
 // Nobody can go back behind what is settled, and it was settled when all had it for good.
 bool behind_settled(const Question& q, Version winner) {
-  return std::ranges::any_of(q.answers, [&](const Answer& answer) {
-    const Version settled = answer.earlier.empty() ? answer.version : answer.earlier.front();
-    return is_whole(answer) && settled > winner;
-  });
+  return std::ranges::any_of(
+      q.answers, [&](const Answer& answer) { return is_whole(answer) && settled_version(answer) > winner; });
 }
 
 // True if a member that will not be made equal has a copy from before the winner.
@@ -243,9 +245,13 @@ bool awaits_no_more_strips(const Question& q) {
 // The object cannot be made of what has answered. A few strips are as lost as none, but only if an operator has given
 // up the others or none is awaited, and everybody else who may hold one has answered.
 Verdict too_few_left(const Question& q) {
+  // A declaration does not cover an object that has been written since: it has outlived that loss.
+  const bool has_outlived = q.declared_at != 0 && std::ranges::any_of(q.answers, [&](const Answer& answer) {
+                              return is_whole(answer) && settled_version(answer).log_index() >= q.declared_at;
+                            });
   bool given_up = awaits_no_more_strips(q);
   for (const Period& period : q.periods) {
-    given_up = given_up || too_many_given_up(period, q);
+    given_up = given_up || (!has_outlived && too_many_given_up(period, q));
     for (const NodeId member : period.acting)
       if (!contains(period.given_up, member) && std::ranges::find(q.answers, member, &Answer::from) == q.answers.end())
         return {};
