@@ -413,8 +413,13 @@ std::optional<std::uint32_t> CopyUps::due_entry() const {
 
 bool CopyUps::is_too_late(std::uint32_t index) const {
   const cluster::Vdi* entry = context_.state.find(context_.vid);
-  return copies_.at(index).only_inherits && entry != nullptr && entry->hidden && entry->sealed &&
-         !SD_BUG(late_entry_undoes_trim);
+  if (entry == nullptr || !entry->sealed || SD_BUG(late_entry_undoes_trim)) return false;
+  return (copies_.at(index).only_inherits && entry->hidden) || cleared_pieces(index) != 0;
+}
+
+Pieces CopyUps::cleared_pieces(std::uint32_t index) const {
+  const Copy& copy = copies_.at(index);
+  return copy.from != 0 ? copy.zeros : 0;
 }
 
 void CopyUps::give_up(std::uint32_t index) {

@@ -90,8 +90,11 @@ class CopyUps {
   bool any_uncertain() const;
   std::optional<std::uint32_t> due_entry() const;
   void enter_again(std::uint32_t index) { enter(index, copies_.at(index)); }
-  // The entry has been deleted since this copy began. After a failed write, the index says whether it may be given up.
+  // Since this copy began, the entry has been deleted, or has become a snapshot that the copy would change. After a
+  // failed write, the index says whether the copy may be given up.
   [[nodiscard]] bool is_too_late(std::uint32_t index) const;
+  // Those in which the copy hides the ancestors' data.
+  [[nodiscard]] Pieces cleared_pieces(std::uint32_t index) const;
   void give_up(std::uint32_t index);
   // The object that is being entered, as it is then; nothing if none is.
   const Known* entering(std::uint32_t index) const;

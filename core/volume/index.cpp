@@ -379,7 +379,7 @@ void Index::enter_again() {
   const bool is_too_late = copies_.is_too_late(*index);
   if (is_too_late && !load(ObjectMap::page_of(*index))) return;
   map_.begin_write(*index);
-  if (is_too_late && !has_own(*index))
+  if (is_too_late && (!has_own(*index) || (map_.object(*index).missing & copies_.cleared_pieces(*index)) != 0))
     copies_.give_up(*index);
   else
     copies_.enter_again(*index);

@@ -73,9 +73,9 @@ TEST(IndexEntries, OneWhoseRetryIsInFlightIsPendingCleanup) {
   expect_only_bug_breaks(SimBug::retried_entry_is_done, [] { return has_cleanup_after_a_failed_entry(seconds(3)); });
 }
 
-// The first write to a shared object fails for lack of space, and the entry becomes a snapshot. Returns whether the
+// The first change of a shared object fails for lack of space, and the entry becomes a snapshot. Returns whether the
 // entry is written once there is space.
-bool retries_entry_of_snapshot(bool is_deleted) {
+bool retries_entry_of_snapshot(bool is_deleted, IoRequest::Kind kind = IoRequest::Kind::write) {
   SparseDisk disk(layers_level);
   disk.snapshot("base");
   disk.follow_snapshot();
@@ -86,7 +86,7 @@ bool retries_entry_of_snapshot(bool is_deleted) {
     is_retried = is_retried || (!is_full && request.length == limits::index_entry_size);
     return true;
   };
-  EXPECT_EQ(disk.ask(IoRequest::Kind::write, 0, limits::block_size), Status::no_space);
+  EXPECT_EQ(disk.ask(kind, 0, limits::piece_size), Status::no_space);
   const cluster::DiskId snapshot = disk.snapshot("later");
   if (is_deleted) disk.apply(cluster::DeleteVdi{snapshot});
   is_full = false;
@@ -98,6 +98,11 @@ bool retries_entry_of_snapshot(bool is_deleted) {
 TEST(IndexEntries, ADeletedSnapshotGivesUpOneThatFailed) {
   EXPECT_TRUE(retries_entry_of_snapshot(false));
   expect_only_bug_breaks(SimBug::late_entry_undoes_trim, [] { return !retries_entry_of_snapshot(true); });
+}
+
+TEST(IndexEntries, ATrimThatFailedDoesNotChangeASnapshotLater) {
+  expect_only_bug_breaks(SimBug::late_entry_undoes_trim,
+                         [] { return !retries_entry_of_snapshot(false, IoRequest::Kind::zero); });
 }
 
 // Begins a generation with the same replicas.
