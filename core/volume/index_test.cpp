@@ -73,12 +73,18 @@ TEST(IndexEntries, OneWhoseRetryIsInFlightIsPendingCleanup) {
   expect_only_bug_breaks(SimBug::retried_entry_is_done, [] { return has_cleanup_after_a_failed_entry(seconds(3)); });
 }
 
-// The first change of a shared object fails for lack of space, and the entry becomes a snapshot. Returns whether the
-// entry is written once there is space.
-bool retries_entry_of_snapshot(bool is_deleted, IoRequest::Kind kind = IoRequest::Kind::write) {
+enum class Change { first_write, first_trim, trim_after_write };
+
+// A change of a shared piece fails for lack of space, and the entry becomes a snapshot. Returns whether the entry is
+// written once there is space.
+bool retries_entry_of_snapshot(bool is_deleted, Change change = Change::first_write) {
   SparseDisk disk(layers_level);
   disk.snapshot("base");
   disk.follow_snapshot();
+  if (change == Change::trim_after_write) {
+    EXPECT_EQ(disk.ask(IoRequest::Kind::write, limits::piece_size, limits::piece_size), Status::ok);
+  }
+  const IoRequest::Kind kind = change == Change::first_write ? IoRequest::Kind::write : IoRequest::Kind::zero;
   bool is_full = true, is_retried = false;
   disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
     if (request.op != peer::ObjectRequest::Op::write || request.oid.is_data()) return true;
@@ -101,8 +107,8 @@ TEST(IndexEntries, ADeletedSnapshotGivesUpOneThatFailed) {
 }
 
 TEST(IndexEntries, ATrimThatFailedDoesNotChangeASnapshotLater) {
-  expect_only_bug_breaks(SimBug::late_entry_undoes_trim,
-                         [] { return !retries_entry_of_snapshot(false, IoRequest::Kind::zero); });
+  for (const Change change : {Change::first_trim, Change::trim_after_write})
+    expect_only_bug_breaks(SimBug::late_entry_undoes_trim, [&] { return !retries_entry_of_snapshot(false, change); });
 }
 
 // Begins a generation with the same replicas.
