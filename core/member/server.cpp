@@ -12,6 +12,7 @@
 #include "core/member/delta.hpp"
 #include "core/member/lister.hpp"
 #include "core/peer/inventory.hpp"
+#include "core/peer/retired.hpp"
 
 namespace sd::member_detail {
 
@@ -53,6 +54,15 @@ bool must_pose_as_incomplete(const Context& context, Oid oid, const Reply& reply
   const auto later = std::ranges::upper_bound(context.state.epochs, through, {}, &cluster::EpochRecord::log_index);
   const bool rewritten = later != context.state.epochs.end() && reply.version.log_index() >= later->log_index;
   return through != 0 && through >= context.state.forced_at && !rewritten;
+}
+
+// The query is of a peering, and the collector may have removed this node's copy.
+bool is_retired(const Context& context, const Request& query) {
+  if (query.version == Version{} || !context.state.find(query.vid)) return false;
+  const auto history = context.placement.of(context.state, query.vid).history(context.state, query.oid);
+  if (history.size() != 1) return false;
+  const ActingSet acting = history.front().acting(query.oid, context.redundancy(query.oid).size());
+  return std::ranges::find(acting, context.self) == acting.end();
 }
 
 // After the loss of a disk, what is here may be what a move left behind.
@@ -387,6 +397,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
     if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
     if (served.perhaps_lost && context_.store.are_declared_lost()) reply.cause = Reply::Cause::drives_declared_lost;
     if (served.from != context_.self && must_pose_as_incomplete(context_, r.oid, reply)) reply.incomplete = true;
+    if (!reply.exists && is_retired(context_, r)) peer::mark_retired(reply);
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }

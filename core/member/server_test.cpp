@@ -1,6 +1,7 @@
 // Which writes a replica refuses, and what it reports about a copy that may have lost writes.
 #include "core/base/planted_bug_test.hpp"
 #include "core/member/members_test.hpp"
+#include "core/peer/retired.hpp"
 
 namespace sd::server_test {
 
@@ -137,6 +138,16 @@ TEST(ReplicaPulls, ACurrentCopyThatHasCaughtUpSurvivesAPowerLoss) {
     const ObjectInfo info = m.at(2).query(oid).info;
     return info.version == v2 && !info.incomplete;
   });
+}
+
+TEST(ReplicaQueries, AFormerReplicaOfACleanRangeDoesNotDenyWhatItHeld) {
+  Members m(2);
+  const ActingSet order = m.place();
+  m.set_copies(1);
+  const ObjectRequest of_peering = request_for(ObjectRequest::Op::query, {v1.generation, 0});
+  EXPECT_FALSE(m.ask(order[0], of_peering).incomplete);
+  EXPECT_TRUE(peer::is_retired(m.ask(order[1], of_peering)));
+  EXPECT_FALSE(m.ask(order[1], request_for(ObjectRequest::Op::query)).incomplete);
 }
 
 StoreBench& begin_first_copy(Members& m) {

@@ -5,6 +5,7 @@
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/peer/retired.hpp"
 #include "core/replication/notes.hpp"
 #include "core/replication/object.hpp"
 #include "core/replication/standby.hpp"
@@ -149,8 +150,11 @@ Request Peering::query() const {
 
 Next Peering::on_query_reply(Op& op, NodeId from, Reply&& reply) {
   if (reply.status != Status::ok) return {};  // asked again
+  if (!peer::is_retired(reply))
+    answers_.push_back({from, std::move(reply)});
+  else if (context_.placement.history(context_.state, object_.oid).size() > 1)
+    return {};  // asked again, until this node has the clean mark too
   take(op.waiting_for, from);
-  answers_.push_back({from, std::move(reply)});
   return op.waiting_for.empty() ? decide() : Next{};
 }
 

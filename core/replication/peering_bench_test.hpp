@@ -11,12 +11,15 @@ class PeeringBench final : private OpOwner {
  public:
   using Requests = std::vector<std::pair<NodeId, peer::ObjectRequest>>;
 
-  explicit PeeringBench(Redundancy redundancy, Level level = disasters_level) {
-    apply(cluster::Format{1, 3, true, 0});
+  explicit PeeringBench(Redundancy redundancy, Level level = disasters_level,
+                        const std::vector<cluster::CommandBody>& before_read = {}) {
+    apply(cluster::Format{1, static_cast<std::uint8_t>(redundancy.size()), true, 0});
     state_.level = level;
     apply(cluster::CreateVdi{.name = "a", .size = limits::object_size, .policy = redundancy.policy()});
     const Vid vid = state_.find("a")->vid;
     apply(cluster::TakeOwnership{vid, 1, 1, 0});
+    for (const cluster::CommandBody& command : before_read) apply(command);
+    generation_ = state_.applied;
     context_.reset(new Context{1, vid, pool_, state_, placement_, Limits{}, *this});
     context_->requests = &requests_;
     context_->notices = &notices_;
@@ -31,7 +34,7 @@ class PeeringBench final : private OpOwner {
     log_->enqueue(log_->get(Oid::data(vid, 0)), context_->ops.insert(std::move(read)));
   }
 
-  [[nodiscard]] std::uint64_t generation() const { return state_.applied; }
+  [[nodiscard]] std::uint64_t generation() const { return generation_; }
   [[nodiscard]] peer::ObjectReply copy_at(std::uint64_t sequence) const {
     peer::ObjectReply reply;
     reply.version = {Version::generation_of(generation(), 0), sequence};
@@ -41,9 +44,12 @@ class PeeringBench final : private OpOwner {
   }
   // Those that have no reply yet.
   [[nodiscard]] const Requests& requests() const { return requests_; }
+  void mark_clean() { apply(cluster::MarkClean{state_.epochs.back().epoch}); }
+  void reply(const Requests::value_type& to, peer::ObjectReply reply) {
+    log_->on_reply(to.second.id, *context_->ops.find(to.second.id), to.first, std::move(reply));
+  }
   void reply_to_all(const std::function<peer::ObjectReply(NodeId)>& reply_of) {
-    for (const auto& [node, request] : std::exchange(requests_, {}))
-      log_->on_reply(request.id, *context_->ops.find(request.id), node, reply_of(node));
+    for (const auto& request : std::exchange(requests_, {})) reply(request, reply_of(request.first));
   }
 
  private:
@@ -57,6 +63,7 @@ class PeeringBench final : private OpOwner {
   BufferPool pool_;
   cluster::State state_ = cluster::testing::some_members(3);
   cluster::Placement placement_;
+  std::uint64_t generation_ = 0;
   Requests requests_;
   std::vector<std::string> notices_;
   std::unique_ptr<Context> context_;

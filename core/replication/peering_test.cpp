@@ -1,4 +1,5 @@
 #include "core/base/planted_bug_test.hpp"
+#include "core/peer/retired.hpp"
 #include "core/replication/peering_bench_test.hpp"
 
 namespace sd::replication {
@@ -66,6 +67,24 @@ TEST(Peering, BelowLevel4AFirstWriteThatAFullReplicaLacksIsNotRead) {
     bench.reply_to_all([&](NodeId) { return of_full; });
     return bench.requests().empty();
   });
+}
+
+// The object's only copy has moved, and its former node has seen the clean mark before the owner.
+TEST(Peering, AnOwnerThatLagsBehindTheCleanMarkDoesNotDropACollectedCopysWrites) {
+  const NodeId former = PeeringBench({1, 0}, first_level).requests().at(0).first;
+  PeeringBench bench({1, 0}, first_level, {cluster::Drain{former, true}});
+  const PeeringBench::Requests queries = bench.requests();
+  ASSERT_EQ(queries.size(), 2U);
+  peer::ObjectReply moved = bench.copy_at(1), retired;
+  moved.version.generation = Version::generation_of(bench.generation() - 1, 0);
+  retired.generation = bench.generation();
+  peer::mark_retired(retired);
+  bench.reply_to_all([&](NodeId node) { return node == former ? retired : moved; });
+  EXPECT_TRUE(bench.requests().empty());
+  bench.mark_clean();
+  bench.reply(*std::ranges::find(queries, former, &PeeringBench::Requests::value_type::first), retired);
+  ASSERT_EQ(bench.requests().size(), 1U);
+  EXPECT_EQ(bench.requests().front().second.op, peer::ObjectRequest::Op::read);
 }
 
 }  // namespace peering_test
