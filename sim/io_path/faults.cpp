@@ -104,6 +104,8 @@ void Faults::on_committed(const cluster::CommandBody& command) {
     aim_ = {"a return", context_.pick(cluster_.hosts).id};
     aim_->steps = context_.below(32);
   }
+  // Most commands begin no generation, so the others act on them while they still serve an owner that has not.
+  if (context_.plan.lags && !context_.calm && !guests_.images.empty() && context_.one_in(8)) lag_an_owner();
   // Just before owners stop waiting for absent replicas. Without keepers the log does not announce that.
   if (const auto& epochs = cluster_.state().epochs;
       !epochs.empty() && epochs.back().log_index == cluster_.state().applied)
@@ -167,6 +169,15 @@ bool Faults::stall(Host& at) {
 bool Faults::lag(Host& at) {
   at.lags_until = context_.now + context_.random.below(seconds(5));
   return true;
+}
+
+void Faults::lag_an_owner() {
+  const cluster::Vdi* vdi = context_.pick(guests_.images).vdi();
+  if (!vdi || vdi->owner == 0 || context_.now < cluster_.host(vdi->owner).lags_until + seconds(1)) return;
+  Host& owner = cluster_.host(vdi->owner);
+  lag(owner);
+  context_.trace("fault", [&] { return "lag at " + owner.name() + ", before this command"; });
+  ++context_.report.faults;
 }
 
 bool Faults::drain(Host& at) {

@@ -44,6 +44,7 @@ class Faults final : public Observer {
   bool hang_up(Host& at);
   bool stall(Host& at);
   bool lag(Host& at);
+  void lag_an_owner();
   bool drain(Host& at);
   bool sideline(Host& at);
   bool lose_drive(Host& at);

@@ -88,6 +88,7 @@ constexpr std::string_view themes[] = {
     "damage drives coded checks trims snapshots",
     "lost_drives drives kills power cuts jams",
     "handovers locks hangups cache lags cuts repeats jams",
+    "drains lags single short_memory small_limits snapshots",
 };
 
 std::string word_of(std::string_view name, bool on) { return std::string(name) + (on ? "=1" : "=0"); }
