@@ -79,6 +79,15 @@ bool all_covered(const Question& q, Version winner) {
   return true;
 }
 
+Version settled_version(const Answer& answer) {
+  return answer.earlier.empty() ? answer.version : answer.earlier.front();
+}
+
+// A strip may have a newer pending version that does not build on this one: the record of a peering that was cut off.
+bool lacks(const Answer& answer, Version version) {
+  return settled_version(answer) < version && !answer.can_be_at(version);
+}
+
 // True if this version was acknowledged to nobody: see the head of the header.
 bool never_acknowledged(const Question& q, Version version) {
   const auto after =
@@ -88,7 +97,7 @@ bool never_acknowledged(const Question& q, Version version) {
   bool lacking = false;
   for (const Answer& answer : q.answers) {
     if (!kept_since(period, answer)) continue;
-    if (answer.version >= version) return false;
+    if (!lacks(answer, version)) return false;
     lacking = true;
   }
   return lacking;
@@ -110,10 +119,6 @@ bool too_many_given_up(const Period& period, const Question& q) {
 }
 
 bool is_whole(const Answer& answer) { return !answer.incomplete; }
-
-Version settled_version(const Answer& answer) {
-  return answer.earlier.empty() ? answer.version : answer.earlier.front();
-}
 
 // So many different strips can be had at this version; of copies, all are one.
 std::size_t strips_at(const Question& q, Version version) {
@@ -168,7 +173,7 @@ bool may_drop(const Question& q, Version version) {
   // Of before history began: every member of its first epoch had all that was acknowledged until then, for good.
   if (after == q.periods.begin())
     return std::ranges::any_of(q.answers, [&](const Answer& answer) {
-      return contains(after->acting, answer.from) && has_flushed(*after, answer) && answer.version < version;
+      return contains(after->acting, answer.from) && has_flushed(*after, answer) && lacks(answer, version);
     });
   const Period& period = *(after - 1);
   bool all_answered = true, unflushed = false, blind = false;
@@ -178,8 +183,8 @@ bool may_drop(const Question& q, Version version) {
       all_answered = all_answered && contains(period.given_up, member);
       continue;
     }
-    if (kept_since(period, *answer) && answer->version < version) return true;
-    unflushed = unflushed || (has_flushed(period, *answer) && answer->version < version);
+    if (kept_since(period, *answer) && lacks(*answer, version)) return true;
+    unflushed = unflushed || (has_flushed(period, *answer) && lacks(*answer, version));
     blind = blind || (answer->is_blind(period) && !period.forced && !answer->declared_lost);
   }
   return (all_answered && (unflushed || !blind)) || (unflushed && q.patience_over);
