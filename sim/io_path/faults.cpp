@@ -95,7 +95,16 @@ void Faults::allow_lost_writes(bool all) {
   for (Image& image : guests_.images) image.on_power_lost(all);
 }
 
+void Faults::allow_lost_writes_through(Epoch epoch) {
+  for (const Host& at : cluster_.hosts)
+    if (at.alive()) unaware_through_[at.id] = epoch;
+}
+
 void Faults::on_committed(const cluster::CommandBody& command) {
+  // One replica's drive has taken an unflushed index entry, and another's power loss too. Until that one returns, the
+  // owner serves the entry from memory. The return raises the alarm, at which a keeper would replay the writes.
+  if (const auto* join = command.get_if<cluster::Join>(); join && unreported_losses_.erase(join->member.id) > 0)
+    allow_lost_writes_through(cluster_.state().epoch() - 1);
   for (const auto& [vid, vdi] : cluster_.state().vdis)
     spare_ = std::min<std::size_t>(spare_, vdi.redundancy(Oid::data(vid, 0)).parity);
   // A node that returns may be left alone with its old copies. With `all_power`, returns would breed faults for ever.
@@ -122,8 +131,8 @@ bool Faults::stop(Host& at, bool power) {
   const bool exposed = power && (exposure_.may_lose_writes(at.id) || plan.lost_drives || plan.full || plan.tight);
   if (!exposure_.forgets_lost_entry(at.id) && (!exposed || hurt_.size() <= spare_)) return true;
   allow_lost_writes(false);
-  for (const Host& other : cluster_.hosts)
-    if (plan.coded && other.alive()) unaware_through_[other.id] = cluster_.state().epoch();
+  if (plan.coded) allow_lost_writes_through(cluster_.state().epoch());
+  if (exposed && plan.lost_drives) unreported_losses_.insert(at.id);
   return true;
 }
 

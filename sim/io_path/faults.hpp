@@ -37,6 +37,7 @@ class Faults final : public Observer {
   Time duration();
   void hurt(const Host& at);
   void allow_lost_writes(bool all);
+  void allow_lost_writes_through(Epoch epoch);  // again when each node has left that epoch
 
   bool stop(Host& at, bool power);
   bool cut(Host& at);
@@ -59,8 +60,9 @@ class Faults final : public Observer {
   std::optional<Aim> aim_;
   Exposure exposure_;
   Time absence_ends_at_ = never;
-  // Until a later epoch, these nodes may serve a strip's data that a power loss has made impossible to keep.
+  // Until a later epoch, these nodes may serve data that a power loss has made impossible to keep.
   std::map<NodeId, std::uint64_t> unaware_through_;
+  std::set<NodeId> unreported_losses_;           // of power, beside a lost drive
   Time copies_differ_until_ = 0;                 // see lose_drive
   std::set<NodeId> hurt_;                        // members that may lack something, or not have it durably
   std::map<NodeId, std::set<Oid>> interrupted_;  // copies that a failed pull has left incomplete
