@@ -15,12 +15,22 @@ void RetryChecker::on_hung_up(const Host& at) {
   for (auto& [origin, is_gone] : forwarded_) is_gone = is_gone || origin.gateway == at.id;
 }
 
-// An object whose index entry is lost is removed with its data, so a retry must apply its change again. Until the
-// next generation, the owner does not know.
-void RetryChecker::on_stopped(const Host&, bool power) {
+// An object whose index entry is lost is removed with its data, so a retry must apply its change again. The owner
+// learns of that in the next generation or, if the entry was only on the node that is away, when that returns.
+void RetryChecker::on_stopped(const Host& at, bool power) {
   if (!power) return;
-  for (auto& [oid, object] : objects_) object.changes.clear();
+  forget_changes();
   power_lost_at_ = cluster_.state().applied;
+  without_power_.insert(at.id);
+}
+
+void RetryChecker::on_committed(const cluster::CommandBody& command) {
+  const auto* join = command.get_if<cluster::Join>();
+  if (join && without_power_.erase(join->member.id) > 0) forget_changes();
+}
+
+void RetryChecker::forget_changes() {
+  for (auto& [oid, object] : objects_) object.changes.clear();
 }
 
 void RetryChecker::on_sent(const Host& from, const Packet& packet) {

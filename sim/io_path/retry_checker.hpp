@@ -6,6 +6,7 @@
 // And a gateway does not retry the request of a client that is gone.
 #pragma once
 #include <deque>
+#include <set>
 
 #include "sim/io_path/cluster.hpp"
 
@@ -33,6 +34,8 @@ class RetryChecker final : public Observer {
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
   void on_stopped(const Host& at, bool power) override;
+  void on_committed(const cluster::CommandBody& command) override;
+  void forget_changes();
   void on_hung_up(const Host& at) override;
   void on_change(const cluster::State& state, const peer::ObjectRequest& request);
   void drop_changes_after(Oid oid, Version kept);
@@ -44,6 +47,7 @@ class RetryChecker final : public Observer {
   std::map<Oid, Object> objects_;
   std::map<Origin, bool> forwarded_;  // true: its client is gone
   std::uint64_t power_lost_at_ = 0;   // log index
+  std::set<NodeId> without_power_;
 };
 
 }  // namespace sd::sim::io_path
