@@ -41,9 +41,17 @@ void DriveSalvage::on_attached(const std::string& trouble, ExtentDrive extents, 
                       .slices = {}});
 }
 
+void DriveSalvage::on_disk(Time now, DiskDone&& done, StoreEffects& out) {
+  if (done.disk != status_.number) return;  // of an earlier salvage
+  if (done.tag == disk_tag) return on_label(now, done, out);
+  if (!has_ended()) log_->on_disk(now, std::move(done), out.disk);
+}
+
 void DriveSalvage::on_label(Time now, const DiskDone& done, StoreEffects& out) {
   const auto bytes = done.data.bytes();
   former_node_ = control::node_of_identity(bytes);
+  if (former_node_ != 0 && state_.replaced_log.index != 0)
+    log_.emplace(pool_, former_node_, status_.number, disk_tag, out.disk);
   for (std::size_t at = 0; at < bytes.size() && former_node_ == 0; at += limits::block_size)
     if (const auto label = DriveLabel::decode(bytes.subspan(at))) former_node_ = label->node;
   if (former_node_ == 0) return refuse("it is neither a data drive nor a data directory, or its label cannot be read");
@@ -58,7 +66,7 @@ bool DriveSalvage::is_of_this_cluster() {
 }
 
 void DriveSalvage::compare_logs() {
-  const auto& copy = reader_.newest();
+  const std::optional<control::LogCopy> copy = log_ ? log_->take() : std::move(reader_.newest());
   predates_recovery_ = state_.replaced_log.index != 0 && (!copy || copy->header.group == state_.replaced_group);
   if (!predates_recovery_ || !copy) return;
   if (const std::optional<cluster::State> theirs = copy->replay({}))
@@ -75,13 +83,13 @@ DriveSalvage::Effects DriveSalvage::advance(Time now, StoreEffects& out) {
     begin_announcing();
   }
   if (step_ == Step::opening && store->stats().halted) store->accept_loss(now, out);
-  if (step_ == Step::opening && store->ready()) step_ = Step::reading;
+  if (step_ == Step::opening && store->ready() && (!log_ || log_->has_ended())) step_ = Step::reading;
   if (step_ == Step::reading && reader_.advance(now, *store, out)) {
     if (!is_of_this_cluster()) return refuse("nothing on it shows that it belonged to this cluster"), Effects{};
     compare_logs();
     step_ = Step::walking;
   }
-  if (step_ == Step::walking) return {next_request(), {}};
+  if (step_ == Step::walking) return {next_request(now, out), {}};
   if (step_ != Step::announcing) return {};
   retry_at_ = now + milliseconds(500);
   return {{}, announce()};
@@ -101,7 +109,23 @@ bool DriveSalvage::is_unknown(Oid oid) const {
          !vdi->kept_footprint.covers(oid.index());
 }
 
-std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
+// The drive's log may be damaged, and its copy outdated. Only the version tells such an object from a leftover.
+bool DriveSalvage::may_be_of_lost_entry(Oid oid) const {
+  const cluster::Vdi* vdi = state_.find(oid.vid());
+  return predates_recovery_ && oid.is_data() && (!vdi || vdi->created_index > state_.replaced_log.index);
+}
+
+void DriveSalvage::on_store(const StoreDone& done) {
+  if (step_ <= Step::reading) return reader_.on_store(done);
+  in_flight_ = false;
+  const Version newest = done.pending.empty() ? done.info.version : done.pending.back().version;
+  if (done.status != Status::ok)
+    ++failed_;
+  else if (cluster::is_of_lost_changes(state_, newest))
+    ++unknown_;
+}
+
+std::optional<peer::ObjectRequest> DriveSalvage::next_request(Time now, StoreEffects& out) {
   constexpr std::size_t looks_at_once = 4096;
   const std::vector<Oid> objects = drives_.visitor()->objects_from(next_, looks_at_once);
   if (objects.empty()) begin_announcing();
@@ -111,6 +135,12 @@ std::optional<peer::ObjectRequest> DriveSalvage::next_request() {
     if (!oid.is_remains() && is_unknown(oid) && (lost_entries_.contains(oid.vid()) || !may_fill(oid))) {
       ++unknown_;
       continue;
+    }
+    if (oid.is_remains() && lost_entries_.contains(oid.vid())) continue;
+    if (!oid.is_remains() && may_be_of_lost_entry(oid)) {
+      in_flight_ = true;
+      drives_.visitor()->query(now, ticket, {oid, drives_.visitor()->strips(oid).front()}, out);
+      return {};
     }
     if (!may_fill(oid.original()) || (oid.is_remains() && drives_.visitor()->holds(oid.original()))) continue;
     if (!self || !is_in_pool(state_.pools.at(state_.find(oid.vid())->pool), *self)) {

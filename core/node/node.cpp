@@ -139,7 +139,7 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
     storage.on_label(std::move(done), fx);
     on_noted(now, fx);
   } else if (owner == DriveSalvage::disk_tag) {
-    if (DriveSalvage* salvage = storage.salvage()) salvage->on_label(now, done, replica_fx.store);
+    if (DriveSalvage* salvage = storage.salvage()) salvage->on_disk(now, std::move(done), replica_fx.store);
   } else if (owner == DriveTrial::disk_tag) {
     drive_trial.on_disk(now, done, replica_fx.store.disk);
   } else if (owner == CacheFile::disk_tag) {

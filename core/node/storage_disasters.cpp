@@ -36,7 +36,7 @@ std::string Storage::begin_salvage(const std::string& path) {
   if (is_salvage_attached_) return "the node is still salvaging " + salvage_->status().path;
   if (std::string why = DriveSalvage::objection(state_); !why.empty()) return why;
   attach_wanted_.push_back({++last_disk_, path, {.salvage = true}});
-  salvage_ = std::make_unique<DriveSalvage>(identity_.id(), state_, *store_, last_disk_, path);
+  salvage_ = std::make_unique<DriveSalvage>(identity_.id(), state_, *store_, pool_, last_disk_, path);
   is_salvage_attached_ = true;
   return {};
 }

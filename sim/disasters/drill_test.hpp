@@ -188,6 +188,18 @@ class Drill {
     insist(client::DeclareLoss{.drives = client::missing_drives(state()), .damaged = damaged});
   }
   void snapshot() { insist(client::VdiSnapshot{image_.name, "s"}); }
+  // The VDI's next entry takes the number of the snapshot, which is deleted first.
+  void replace_snapshot() {
+    const Vid number = state().find(image_.name + "@s")->vid;
+    insist(client::VdiDelete{image_.name + "@s", false, 0});
+    stage_.await([&] { return state().find(number) ? "the snapshot stays" : ""; });
+    snapshot();
+    if (vdi().vid != number) stage_.fail("the number is not used again");
+  }
+  void destroy_log(MachineId machine) {
+    for (const FileId file : node(machine).disk.files())
+      if (file.kind == FileKind::raft) node(machine).disk.lose(file);
+  }
   // The VDI's entry becomes a hidden one, whose owner frees what no child reads.
   void hide_entry() {
     insist(client::VdiSnapshot{image_.name, "gone"});

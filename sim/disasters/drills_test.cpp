@@ -659,6 +659,51 @@ TEST(LostMajority, ASalvageReportsWhatItWroteBeyondTheKeptFootprintAlthoughThatH
   EXPECT_EQ(drill.result(), "");
 }
 
+// Nodes 0 and 1 continue from a log that lacks what the others have done `meanwhile`.
+void keep_outdated_log(Drill& drill, const std::function<void()>& meanwhile) {
+  drill.kill({0, 1});
+  meanwhile();
+  drill.kill({2, 3, 4});
+  drill.start({1});
+  drill.replace_log(1);
+  drill.start({0});
+  drill.declare({2, 3, 4});
+  drill.rest();
+}
+
+TEST(LostMajority, TheSalvageOfADataDirectoryReportsWritesSinceALostSnapshot) {
+  for (const bool has_log : {true, false}) {
+    Drill drill({.copies = 3, .objects = 2});
+    drill.write({0}, 2);
+    keep_outdated_log(drill, [&] {
+      drill.snapshot();
+      drill.write({0}, 2);
+    });
+    std::string refusals;
+    for (const MachineId dead : {2, 3, 4}) {
+      if (!has_log) drill.destroy_log(dead);
+      refusals += drill.refusal_of_salvage(dead, 0);
+    }
+    EXPECT_NE(refusals.find("more cannot be used"), std::string::npos) << refusals;
+    EXPECT_EQ(drill.result(), "");
+  }
+}
+
+TEST(LostMajority, ASnapshotIsNotFilledFromAnEntryThatHasTakenItsNumber) {
+  Drill drill({.copies = 3, .objects = 2});
+  drill.write({0}, 2);
+  drill.snapshot();
+  keep_outdated_log(drill, [&] {
+    drill.write({0}, 2);
+    drill.replace_snapshot();
+    drill.write({0}, 2);
+  });
+  std::string refusals;
+  for (const MachineId dead : {2, 3, 4}) refusals += drill.refusal_of_salvage(dead, 0);
+  EXPECT_NE(refusals.find("more cannot be used"), std::string::npos) << refusals;
+  EXPECT_EQ(drill.result(), "");
+}
+
 }  // namespace drills_test
 
 }  // namespace sd::sim::disasters

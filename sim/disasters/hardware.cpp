@@ -206,6 +206,11 @@ void Hardware::discard(Drive drive) {
   assess();
 }
 
+void Hardware::keep(Drive drive) {
+  on_salvaged(drive);
+  remnants_.on_lost_entry();
+}
+
 void Hardware::on_exit(MachineId node) {
   nodes_[node] = never;
   for (std::uint8_t number = 0; number < machine(node).drives(); ++number) drives_.try_emplace({node, number}, 0);

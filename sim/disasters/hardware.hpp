@@ -28,6 +28,7 @@ class Hardware {
   void take_back(MachineId node);
   void on_salvaged(Drive drive);
   void discard(Drive drive);
+  void keep(Drive drive);        // its salvage has left objects that this cluster cannot use
   void on_exit(MachineId node);  // it cannot rejoin, but its drives work
   [[nodiscard]] bool has_failed(MachineId node) const { return nodes_.contains(node); }
   [[nodiscard]] bool is_to_salvage(Drive drive) const;  // now or later

@@ -196,6 +196,10 @@ bool Operator::salvage(NodeMachine& host, Drive drive) {
   if (stage_.until([&] { return state_of_drive() != DiskStatus::State::starting; }, seconds(20)) &&
       state_of_drive() == DiskStatus::State::gone)
     hardware_.on_salvaged(drive);
+  if (host.running() && status_of(host).disks.back().why.contains("keep the drive")) {
+    hardware_.keep(drive);
+    return true;
+  }
   return state_of_drive() != DiskStatus::State::refused;  // another remedy has to come first, such as a new drive
 }
 

@@ -196,4 +196,9 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
   }
 }
 
+void Remnants::on_lost_entry() {
+  for (Image& image : images_)
+    for (Cell& cell : image.cells) cell.may_be_lost = true;
+}
+
 }  // namespace sd::sim::disasters

@@ -22,6 +22,8 @@ class Remnants {
 
   // `state` is the newest that any node has had.
   void assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away);
+  // A salvage has reported objects of an entry that only a lost log knew. They stay on their drive.
+  void on_lost_entry();
 
  private:
   struct Copy {
