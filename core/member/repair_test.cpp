@@ -367,6 +367,31 @@ TEST(Rebuilding, ADamagedBlockWithoutASpareStripDoesNotFailThePull) {
   });
 }
 
+// The first strip has the checksum of its older block, as after a lost write of metadata.
+TEST(Repairing, AStripThatNoOtherFitsIsReportedToTheOwner) {
+  Members m(3, Redundancy{2, 1}.policy());
+  for (const NodeId id : {1, 2, 3}) {
+    const ObjectKey strip{oid, static_cast<std::uint8_t>(id)};
+    const Version version = id == 1 ? v1 : v2;
+    m.at(id).prepare(strip, version, {}, Prepare::put, 0, m.at(id).pattern(block, id));
+    m.at(id).settle(strip, version);
+    m.at(id).checkpoint();
+  }
+  (*m.at(1).disk.contents({FileKind::object, 1, oid.value}))[5] ^= std::byte{1};
+  bool is_told = false;
+  m.on_request = [&](NodeId to, const ObjectRequest& request) {
+    is_told = is_told || (to == owner && request.op == ObjectRequest::Op::lost);
+  };
+  ObjectRequest repair;
+  repair.op = ObjectRequest::Op::repair;
+  repair.strip = 1;
+  repair.length = block;
+  repair.redundancy = {2, 1};
+  repair.helpers = {2, 3};
+  EXPECT_EQ(m.ask(1, repair).status, Status::unavailable);
+  EXPECT_TRUE(is_told);
+}
+
 // Only the first of two data strips changes, so the other's member says that no chunk has: as an answer about the
 // first chunk, that would mean holes. Returns the parity strip's first block.
 std::string parity_after_a_change_of_one_strip(bool echo) {

@@ -74,6 +74,7 @@ def test_a_node_with_a_newer_log_than_the_chosen_one_returns_as_a_new_node(clust
     fill(chosen, "early")
     chosen.kill()
     wait_until("a new VDI", lambda: newer.run_dog("vdi", "create", "late", "4M").returncode in (0, 3))
+    fill(newer, "only-there")
     newer.kill()
     lost.kill()
     chosen.start()
@@ -92,6 +93,10 @@ def test_a_node_with_a_newer_log_than_the_chosen_one_returns_as_a_new_node(clust
     newer.start()
     wait_until("two nodes", lambda: sum(entry["up"] for entry in chosen.dog("node", "list")) == 2)
     assert readable(newer, "early") == OBJECTS
+
+    salvage = ("node", "md", "salvage", cluster.directory / "kept")
+    wait_until("the salvage", lambda: f"{OBJECTS} more cannot be used" in chosen.run_dog(*salvage).stderr)
+    assert readable(chosen, "early") == OBJECTS
 
 
 def test_a_dead_drive_of_a_running_node_costs_only_its_objects(cluster):
