@@ -199,7 +199,8 @@ void DurabilityChecker::note_coverage(const cluster::State& state, const peer::O
   const Blocks stored = request.strip == 0 ? touched : data;
   change.covers |= stored & ~object.written & ~object.covered.value_or(Blocks{});
   object.written |= stored;
-  object.held = (object.held & ~touched) | data;
+  const bool is_outdated = request.generation != state_.generation(request.vid);  // so it may never be stored
+  object.held = (object.held & ~touched) | (is_outdated ? Blocks{} : data);
   change.touches |= touched;
   if (request.origin != Origin{}) object.by_guests |= data;
 }
@@ -237,6 +238,7 @@ void DurabilityChecker::on_write_reply(NodeId member, const peer::ObjectRequest&
       write.change->failed = true;  // nothing relies on it, at the other replicas either
       doubt(write);
     }
+    if (status == Status::stale && write.version == request.version && write.acknowledged == 0) doubt(write);
     return note_synced(write, status == Status::ok && request.fua && write.version <= request.version);
   });
 }
