@@ -32,4 +32,17 @@ bool has_absent_copy(const State& state, const Placement& placement, const Vdi& 
   return false;
 }
 
+bool is_index_away(const State& state, const Placement& placement, const Vdi& entry, std::uint32_t object) {
+  const Oid oid = Oid::index_object(entry.vid, object / limits::index_entries_per_object);
+  const auto history = placement.of(entry.pool).history(state, oid);
+  for (std::size_t i = 0; i < history.size(); ++i) {
+    if (i + 1 < history.size() && history[i + 1].record.log_index <= entry.created_index) continue;
+    const ActingSet replicas = history[i].acting(oid, entry.redundancy(oid).size());
+    if (std::ranges::none_of(replicas, [&](NodeId id) { return state.is_up(id); }) &&
+        !std::ranges::all_of(replicas, [&](NodeId id) { return history[i].given_up(id); }))
+      return true;
+  }
+  return false;
+}
+
 }  // namespace sd::cluster

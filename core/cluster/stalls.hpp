@@ -26,4 +26,7 @@ class Stalls {
 // Whether a node that is down may hold a copy of this data object of the entry, or of one of its ancestors.
 bool has_absent_copy(const State& state, const Placement& placement, const Vdi& vdi, std::uint32_t object);
 
+// Whether the index of this data object was, in some period, only on nodes that are down and not declared lost.
+bool is_index_away(const State& state, const Placement& placement, const Vdi& entry, std::uint32_t object);
+
 }  // namespace sd::cluster

@@ -1,6 +1,7 @@
 #include "core/vdi_jobs/conversion.hpp"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 
 #include "core/base/limits.hpp"
@@ -9,6 +10,7 @@
 #include "core/base/sim_probe.hpp"
 #include "core/cluster/degradation.hpp"
 #include "core/cluster/redundancy.hpp"
+#include "core/cluster/stalls.hpp"
 
 namespace sd {
 
@@ -59,9 +61,11 @@ std::string why_blocked(const cluster::State& state, const cluster::Vdi& vdi, St
 
 }  // namespace
 
-Conversion::Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, const cluster::State& state)
+Conversion::Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, const cluster::State& state,
+                       const cluster::Placement& placement)
     : pool_(pool),
       state_(state),
+      placement_(placement),
       disk_(disk.vid),
       successor_(disk.successor),
       known_as_(disk.known_as),
@@ -334,6 +338,15 @@ void Conversion::begin_window(Time now, const Payload& map) {
   enter(now, Stage::draining);
 }
 
+// The owner may still have that index in memory, but it could be lost. The source's copies must stay until that is known.
+bool Conversion::is_target_index_away() const {
+  const cluster::Vdi& target = *state_.find(returning_ ? disk_ : successor_);
+  const std::uint64_t first = first_of(window()), last = first + std::max<std::uint64_t>(window(), 1) - 1;
+  return std::ranges::any_of(std::array{first, last}, [&](std::uint64_t object) {
+    return cluster::is_index_away(state_, placement_, target, static_cast<std::uint32_t>(object));
+  });
+}
+
 // Goes on from whatever is complete.
 void Conversion::advance(Time now, ConversionEffects& out) {
   if (over_ || !entry()) return;
@@ -356,7 +369,8 @@ void Conversion::advance(Time now, ConversionEffects& out) {
   }
   if (stage_ == Stage::flushing && !works()) {
     // A flush passes over members that have gone, and power may have taken what they were sent.
-    if (state_.generation(disk_) != generation_) return window_failed(now, Status::unavailable, out);
+    if (state_.generation(disk_) != generation_ || is_target_index_away())
+      return window_failed(now, Status::unavailable, out);
     enter(now, Stage::moving);
     propose(now, out);
   }

@@ -31,6 +31,7 @@
 
 #include "core/base/slot_table.hpp"
 #include "core/base/time.hpp"
+#include "core/cluster/placement.hpp"
 #include "core/cluster/state.hpp"
 #include "core/cluster/throttle.hpp"
 #include "core/vdi_jobs/lossy_copy.hpp"
@@ -56,7 +57,8 @@ bool may_be_applied(const IoRequest& request, std::uint64_t generation);
 class Conversion {
  public:
   // `disk`: its entry, which has a successor.
-  Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, const cluster::State& state);
+  Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, const cluster::State& state,
+             const cluster::Placement& placement);
 
   // A client's request, which lies inside the disk; `repeated`: see may_be_applied().
   void submit(Time now, std::uint64_t ticket, IoRequest&& request, bool repeated, ConversionEffects& out);
@@ -155,6 +157,7 @@ class Conversion {
   bool holds(std::uint64_t index) const { return index >= first_of(window()) && index < first_of(window()) + window(); }
   bool busy_at(bool target, std::uint64_t first, std::uint64_t last, bool writes_only) const;
   bool is_drained() const;
+  bool is_target_index_away() const;
   bool works() const;
   void advance(Time now, ConversionEffects& out);
   void enter(Time now, Stage stage);
@@ -173,6 +176,7 @@ class Conversion {
 
   BufferPool& pool_;
   const cluster::State& state_;
+  const cluster::Placement& placement_;
   Vid disk_, successor_;
   std::uint64_t known_as_, created_index_;
   bool returning_;  // these three as in cluster::Vdi

@@ -165,13 +165,16 @@ class ConversionRun {
   };
 
   std::uint64_t below(std::uint64_t bound) { return random_.next() % bound; }
-  void apply(cluster::CommandBody body) { state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)}); }
+  void apply(cluster::CommandBody body) {
+    state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)});
+    placement_.follow(state_);
+  }
   bool finished() const {
     return state_.find(disk_)->successor == 0 && writes_.empty() && reads_.empty() && late_.empty();
   }
   FakeVolume& volume(bool successor) { return successor ? next_ : old_; }
 
-  void begin() { conversion_ = std::make_unique<Conversion>(now_, *state_.find(disk_), pool_, state_); }
+  void begin() { conversion_ = std::make_unique<Conversion>(now_, *state_.find(disk_), pool_, state_, placement_); }
   Payload marked(std::uint64_t mark) {
     Slice data = pool_.zeros(block);
     std::memcpy(data.mutable_data(), &mark, sizeof(mark));
@@ -448,6 +451,7 @@ class ConversionRun {
   Time now_ = seconds(100);
   BufferPool pool_;
   cluster::State state_;
+  cluster::Placement placement_;
   Vid disk_ = 0;
   FakeVolume old_, next_;
   std::unique_ptr<Conversion> conversion_;
@@ -472,7 +476,9 @@ TEST(Conversion, TrimsWhatHasMovedOnlyAfterTheLastReadOfIt) {
   apply(cluster::CreateVdi{"a", limits::object_size});
   apply(cluster::TakeOwnership{state.find("a")->vid, 1, 1, 0});
   apply(cluster::AlterVdi{state.find("a")->disk(), 2, 0});
-  Conversion conversion(0, *state.find("a"), pool, state);
+  cluster::Placement placement;
+  placement.follow(state);
+  Conversion conversion(0, *state.find("a"), pool, state, placement);
   ConversionEffects out;
   IoRequest read;
   read.length = block;
@@ -493,6 +499,37 @@ TEST(Conversion, TrimsWhatHasMovedOnlyAfterTheLastReadOfIt) {
   conversion.on_done(now, held, {}, out);
   ASSERT_EQ(out.submissions.size(), 1u);
   EXPECT_EQ(out.submissions.front().request.kind, IoRequest::Kind::zero);
+}
+
+// Returns whether a batch is recorded while so many of the two replicas of the target's index are down.
+bool moves_without_index_replicas(std::size_t down) {
+  BufferPool pool;
+  cluster::State state = cluster::testing::some_members(5);
+  cluster::Placement placement;
+  const auto apply = [&](cluster::CommandBody body) {
+    state.apply(state.applied + 1, {0, 0, 0, std::move(body)});
+    placement.follow(state);
+  };
+  apply(cluster::Format{1, 3, true});
+  apply(cluster::CreateVdi{"a", limits::object_size});
+  apply(cluster::TakeOwnership{state.find("a")->vid, 1, 1, 0});
+  apply(cluster::AlterVdi{state.find("a")->disk(), 1, 0});
+  const cluster::Vdi& target = *state.find(state.find("a")->successor);
+  const ActingSet replicas = placement.acting(target, Oid::index_object(target.vid, 0));
+  for (std::size_t i = 0; i < down; ++i) apply(cluster::Remove{replicas.at(i), 1, true});
+  Conversion conversion(0, *state.find("a"), pool, state, placement);
+  ConversionEffects out;
+  FakeVolume volume;
+  conversion.tick(seconds(2), out);
+  while (!out.submissions.empty())
+    for (const auto& [part, request, is_copy] : std::exchange(out.submissions, {}))
+      conversion.on_done(seconds(2), part, volume.carry_out(request, pool), out);
+  return !out.proposals.empty();
+}
+
+TEST(Conversion, MovesNothingToATargetWhoseIndexMayBeLost) {
+  EXPECT_TRUE(moves_without_index_replicas(1));
+  EXPECT_FALSE(moves_without_index_replicas(2));
 }
 
 #ifdef NDEBUG

@@ -20,7 +20,7 @@ std::vector<Vid> unowned_conversions(const cluster::State& state) {
 
 Conversion& VdiJobs::conversion(Time now, const cluster::Vdi& disk) {
   auto& slot = conversions_[{disk.vid, state_.find(disk.successor)->created_index}];
-  if (!slot) slot = std::make_unique<Conversion>(now, disk, pool_, state_);
+  if (!slot) slot = std::make_unique<Conversion>(now, disk, pool_, state_, placement_);
   return *slot;
 }
 

@@ -83,6 +83,8 @@ void DurabilityChecker::on_answered(const Host& at, const IoDone& done) {
 }
 
 void DurabilityChecker::on_flushed(const cluster::State& state, Vid vid, std::uint64_t ticket) {
+  // The entry has become a snapshot meanwhile, and a flatten has given the VDI its own durable copy.
+  if (const cluster::Vdi* entry = state.find(vid); entry && entry->frozen != 0 && state.children(vid).empty()) return;
   const auto is_promised = [&](const Write& write) {
     return write.oid.vid() == vid && write.acknowledged != 0 && write.change->promised_at != 0 &&
            write.change->promised_at < ticket;
