@@ -1,8 +1,8 @@
 // The reply to a peering query from a former replica that has no copy, in a range that it knows to be clean.
 //
 // Its collector may have removed the copy. An owner that has not applied the clean mark yet would take "no copy" as
-// proof that the object's writes were never acknowledged, and drop them. So the reply is of an incomplete copy that does
-// not exist: every format level can carry that, and it proves nothing to an older release either.
+// proof that the object's writes were never acknowledged, and drop them. So the reply is of an incomplete copy that
+// does not exist: every format level can carry that, and it proves nothing to an older release either.
 #pragma once
 #include "core/peer/message.hpp"
 

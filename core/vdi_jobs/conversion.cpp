@@ -338,7 +338,7 @@ void Conversion::begin_window(Time now, const Payload& map) {
   enter(now, Stage::draining);
 }
 
-// The owner may still have that index in memory, but it could be lost. The source's copies must stay until that is known.
+// The owner may still have that index in memory, but it could be lost. The source must stay until that is known.
 bool Conversion::is_target_index_away() const {
   const cluster::Vdi& target = *state_.find(returning_ ? disk_ : successor_);
   const std::uint64_t first = first_of(window()), last = first + std::max<std::uint64_t>(window(), 1) - 1;
