@@ -110,7 +110,10 @@ bool Copying::may_store(std::uint32_t chunk, std::uint16_t blocks) {
 Copying::Next Copying::give_up_search() {
   search_->clear();
   // A drive that loses a write of metadata takes the strip back a version. Then no other strip ever fits its checksums.
-  context_.tell_owner(id_, request_);
+  // In a range that is not clean, recovery finds outdated strips.
+  if (const cluster::Vdi* vdi = context_.state.find(request_.vid);
+      vdi && cluster::is_clean(context_.state, vdi->pool, ObjectRange::of(request_.oid)))
+    context_.tell_owner(id_, request_);
   fail(Status::unavailable);
   return storing_ == 0 ? failed() : Next{};
 }

@@ -413,8 +413,9 @@ std::optional<std::uint32_t> CopyUps::due_entry() const {
 
 bool CopyUps::is_too_late(std::uint32_t index) const {
   const cluster::Vdi* entry = context_.state.find(context_.vid);
-  if (entry == nullptr || !entry->sealed || SD_BUG(late_entry_undoes_trim)) return false;
-  return (copies_.at(index).only_inherits && entry->hidden) || cleared_pieces(index) != 0;
+  // Other nodes may know of the seal before this one.
+  if (entry == nullptr || entry->frozen == 0 || SD_BUG(late_entry_undoes_trim)) return false;
+  return (copies_.at(index).only_inherits && entry->hidden && entry->sealed) || cleared_pieces(index) != 0;
 }
 
 Pieces CopyUps::cleared_pieces(std::uint32_t index) const {

@@ -73,7 +73,7 @@ TEST(IndexEntries, OneWhoseRetryIsInFlightIsPendingCleanup) {
   expect_only_bug_breaks(SimBug::retried_entry_is_done, [] { return has_cleanup_after_a_failed_entry(seconds(3)); });
 }
 
-enum class Change { first_write, first_trim, trim_after_write };
+enum class Change { first_write, first_trim, trim_after_write, trim_before_unseen_seal };
 
 // A change of a shared piece fails for lack of space, and the entry becomes a snapshot. Returns whether the entry is
 // written once there is space.
@@ -93,7 +93,9 @@ bool retries_entry_of_snapshot(bool is_deleted, Change change = Change::first_wr
     return true;
   };
   EXPECT_EQ(disk.ask(kind, 0, limits::piece_size), Status::no_space);
-  const cluster::DiskId snapshot = disk.snapshot("later");
+  const cluster::DiskId snapshot = disk.state().find("a")->disk();
+  disk.apply(cluster::SnapshotVdi{snapshot, "later"});
+  if (change != Change::trim_before_unseen_seal) disk.apply(cluster::SealVdi{snapshot});
   if (is_deleted) disk.apply(cluster::DeleteVdi{snapshot});
   is_full = false;
   disk.run(seconds(5));
@@ -107,7 +109,7 @@ TEST(IndexEntries, ADeletedSnapshotGivesUpOneThatFailed) {
 }
 
 TEST(IndexEntries, ATrimThatFailedDoesNotChangeASnapshotLater) {
-  for (const Change change : {Change::first_trim, Change::trim_after_write})
+  for (const Change change : {Change::first_trim, Change::trim_after_write, Change::trim_before_unseen_seal})
     expect_only_bug_breaks(SimBug::late_entry_undoes_trim, [&] { return !retries_entry_of_snapshot(false, change); });
 }
 
