@@ -413,9 +413,11 @@ std::optional<std::uint32_t> CopyUps::due_entry() const {
 
 bool CopyUps::is_too_late(std::uint32_t index) const {
   const cluster::Vdi* entry = context_.state.find(context_.vid);
-  // Other nodes may know of the seal before this one.
   if (entry == nullptr || entry->frozen == 0 || SD_BUG(late_entry_undoes_trim)) return false;
-  return (copies_.at(index).only_inherits && entry->hidden && entry->sealed) || cleared_pieces(index) != 0;
+  const Copy& copy = copies_.at(index);
+  // The seal waits for requests in flight, but not for a failed one. Other nodes may know of it before this one.
+  if (!entry->sealed) return copy.stage == Stage::uncertain && cleared_pieces(index) != 0;
+  return (copy.only_inherits && entry->hidden) || cleared_pieces(index) != 0;
 }
 
 Pieces CopyUps::cleared_pieces(std::uint32_t index) const {
