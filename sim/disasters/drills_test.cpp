@@ -640,25 +640,6 @@ TEST(LostMajority, ANodeThatWasAwayDoesNotShowThatTheOthersWroteNothing) {
   });
 }
 
-TEST(LostMajority, ASalvageReportsWhatItWroteBeyondTheKeptFootprintAlthoughThatHasGrownSince) {
-  Drill drill({.copies = 3, .objects = footprint_step + 2, .size = petabyte});
-  drill.write({0}, 1);
-  drill.kill({0, 1});
-  drill.write({0}, footprint_step + 1, footprint_step);
-  drill.kill({2, 3, 4});
-  drill.start({1});
-  drill.replace_log(1);
-  drill.start({0});
-  drill.declare({2, 3, 4});
-  drill.rest();
-  drill.write({0}, UINT32_MAX, footprint_step + 1);
-  EXPECT_TRUE(drill.await_footprint().covers(footprint_step));
-  std::string refusals;
-  for (const MachineId dead : {2, 3, 4}) refusals += drill.refusal_of_salvage(dead, 0);
-  EXPECT_NE(refusals.find("1 more cannot be used"), std::string::npos) << refusals;
-  EXPECT_EQ(drill.result(), "");
-}
-
 // Nodes 0 and 1 continue from a log that lacks what the others have done `meanwhile`.
 void keep_outdated_log(Drill& drill, const std::function<void()>& meanwhile) {
   drill.kill({0, 1});
@@ -669,6 +650,18 @@ void keep_outdated_log(Drill& drill, const std::function<void()>& meanwhile) {
   drill.start({0});
   drill.declare({2, 3, 4});
   drill.rest();
+}
+
+TEST(LostMajority, ASalvageReportsWhatItWroteBeyondTheKeptFootprintAlthoughThatHasGrownSince) {
+  Drill drill({.copies = 3, .objects = footprint_step + 2, .size = petabyte});
+  drill.write({0}, 1);
+  keep_outdated_log(drill, [&] { drill.write({0}, footprint_step + 1, footprint_step); });
+  drill.write({0}, UINT32_MAX, footprint_step + 1);
+  EXPECT_TRUE(drill.await_footprint().covers(footprint_step));
+  std::string refusals;
+  for (const MachineId dead : {2, 3, 4}) refusals += drill.refusal_of_salvage(dead, 0);
+  EXPECT_NE(refusals.find("1 more cannot be used"), std::string::npos) << refusals;
+  EXPECT_EQ(drill.result(), "");
 }
 
 TEST(LostMajority, TheSalvageOfADataDirectoryReportsWritesSinceALostSnapshot) {
