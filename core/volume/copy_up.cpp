@@ -375,7 +375,11 @@ void CopyUps::enter(std::uint32_t index, Copy& copy) {
     SD_SOMETIMES(!copy.fresh, piece_copied_later);
     copy.gaps.unreadable &= ~copy.trimmed;
     copy.gaps.pieces = pieces_of(copy.gaps.unreadable) & copy.wanted;
-    copy.made.missing &= ~(copy.wanted | copy.zeros) | copy.gaps.pieces;
+    const Pieces gained = copy.made.missing & (copy.wanted | copy.zeros) & ~copy.gaps.pieces;
+    // The entry would gain nothing, and the loss of its empty object would hide the ancestors' intact blocks.
+    if (copy.only_inherits && !copy.stored && gained == 0 && copy.gaps.unreadable.any())
+      return failed(index, copy, Status::damaged);
+    copy.made.missing &= ~gained;
     if (copy.made.missing == 0 || SD_BUG(copy_partly)) copy.made = {context_.vid};
   }
   copy.stage = Stage::entering;

@@ -98,7 +98,7 @@ class CopyUps {
   void give_up(std::uint32_t index);
   // The object that is being entered, as it is then; nothing if none is.
   const Known* entering(std::uint32_t index) const;
-  const Gaps& gaps(std::uint32_t index) const { return copies_.at(index).gaps; }  // while it is being entered
+  const Gaps& gaps(std::uint32_t index) const { return copies_.at(index).gaps; }  // also after it has failed
   // The disk has, or may have, an object of its own there, although the index does not say so yet.
   bool may_exist(std::uint32_t index) const;
   // Some such object was made in an earlier generation.

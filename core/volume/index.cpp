@@ -236,7 +236,13 @@ void Index::fail(std::uint32_t index, Status status) {
   };
   const auto waiting = map_.on_written(index, {});
   const bool retries = status == Status::no_space && std::ranges::any_of(waiting, adopts);
-  for (const std::uint64_t id : waiting) retries && !adopts(id) ? waiters_.admit(id) : context_.finish(id, status);
+  const CopyUps::Gaps gaps = status == Status::damaged && copies_.has(index) ? copies_.gaps(index) : CopyUps::Gaps{};
+  for (const std::uint64_t id : waiting) {
+    if ((retries && !adopts(id)) || (gaps.unreadable.any() && can_go_around(*context_.ops.find(id), gaps)))
+      waiters_.admit(id);
+    else
+      context_.finish(id, status);
+  }
 }
 
 void Index::set_entry(std::uint32_t index) {

@@ -113,6 +113,22 @@ TEST(IndexEntries, ATrimThatFailedDoesNotChangeASnapshotLater) {
     expect_only_bug_breaks(SimBug::late_entry_undoes_trim, [&] { return !retries_entry_of_snapshot(false, change); });
 }
 
+TEST(IndexEntries, ACopyThatCanReadNothingWritesNone) {
+  SparseDisk disk(lost_entries_level);
+  disk.snapshot("base");
+  disk.follow_snapshot();
+  disk.is_parent_damaged = true;
+  std::size_t entries = 0;
+  disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply&) {
+    entries += request.op == peer::ObjectRequest::Op::write && !request.oid.is_data() ? 1 : 0;
+    return true;
+  };
+  EXPECT_EQ(disk.ask(IoRequest::Kind::adopt, 0, 1), Status::damaged);
+  EXPECT_EQ(entries, 0u);
+  EXPECT_EQ(disk.ask(IoRequest::Kind::zero, 0, limits::block_size), Status::ok);
+  EXPECT_GT(entries, 0u);
+}
+
 // Begins a generation with the same replicas.
 void add_small_node(SparseDisk& disk) {
   cluster::Member small = *disk.state().member(3);

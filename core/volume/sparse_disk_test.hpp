@@ -113,6 +113,7 @@ class SparseDisk {
   std::function<bool(const peer::ObjectRequest&, peer::ObjectReply&)> before_reply;
   std::function<Status()> parents_reply = [] { return Status::ok; };  // about a page of its index
   std::set<Oid> queried;                                              // data objects whose members were asked
+  bool is_parent_damaged = false;                                     // otherwise reads of it get no reply
   std::size_t round_trips = 0;
 
  private:
@@ -130,6 +131,8 @@ class SparseDisk {
     }
   }
   void answer_as_parent(const AncestorRequest& asked) {
+    if (asked.request.kind == IoRequest::Kind::read && is_parent_damaged)
+      return volume_->on_ancestor(now_, asked.id, Status::damaged, {}, out_);
     if (asked.request.kind != IoRequest::Kind::owners) return;
     const std::vector objects(asked.request.length, ObjectMap::Object{asked.request.vid});
     volume_->on_ancestor(now_, asked.id, parents_reply(), {pool_.copy_of(ObjectMap::encode_answer(objects))}, out_);
