@@ -76,19 +76,23 @@ void DamageOperator::read(std::size_t side, const cluster::Vdi& vdi, std::uint32
   });
 }
 
+bool DamageOperator::inherits_loss(std::size_t side, const cluster::Vdi& vdi, Vid entry, std::uint32_t block) const {
+  const Image image{.name = vdi.name, .timeline = &inventories_[side]->timeline(vdi.known_as), .taken = context_.now};
+  return sites_[side]->losses.excuses(entry, image, block);
+}
+
 // A node's cache may still serve the VDI's block, while the transfer reads the drives.
 bool DamageOperator::has_lost(std::size_t side, const std::string& vdi, std::uint32_t block) {
   const Cluster& site = *sites_[side];
   const cluster::Vdi* copy = site.state().find(vdi);
   if (!copy || !site.mirror()) return false;
-  const Image image{.name = vdi, .timeline = &inventories_[side]->timeline(copy->known_as), .taken = context_.now};
-  return site.losses.excuses(copy->vid, image, block) &&
+  return inherits_loss(side, *copy, copy->vid, block) &&
          (probe_of(side, vdi, block).lost || std::ranges::count(damaged_members(*site.mirror()), vdi) > 0);
 }
 
 // The secondary supplies only blocks that the VDI or cut inherits from the base. A rollback past the base, a
 // conversion and a flattening end that relation, the last one with each block that it copies. After a split brain, the
-// secondary may have given up its copy or its base.
+// secondary may have given up its copy or its base. It reads from that base, even if its copy has been flattened.
 bool DamageOperator::is_beyond_repair(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block) {
   const Cluster& site = *sites_[side];
   const cluster::Vdi* base = snapshot_in_cut(site.state(), vdi.name, site.mirror()->current);
@@ -96,8 +100,13 @@ bool DamageOperator::is_beyond_repair(std::size_t side, const cluster::Vdi& vdi,
   for (; ancestor && ancestor != base; ancestor = site.state().find(ancestor->parent))
     if (context_.plan.flattens && stores_block(site, ancestor->vid, block)) return true;
   const Cluster& peer = *sites_[1 - side];
-  return !ancestor || !peer.mirror() || !snapshot_in_cut(peer.state(), vdi.name, peer.mirror()->current) ||
-         site.losses.is_newer_than(vdi.vid, base->vid, block) || has_lost(1 - side, vdi.name, block);
+  if (!ancestor || !peer.mirror()) return true;
+  const cluster::Vdi* source = snapshot_in_cut(peer.state(), vdi.name, peer.mirror()->current);
+  const cluster::Vdi* copy = peer.state().find(vdi.name);
+  if (!source || site.losses.is_newer_than(vdi.vid, base->vid, block) || has_lost(1 - side, vdi.name, block))
+    return true;
+  return context_.plan.flattens && copy && inherits_loss(1 - side, *copy, source->vid, block) &&
+         !inherits_loss(1 - side, *copy, copy->vid, block);
 }
 
 // An erasure code takes no change beside a lost block, so the second attempt covers the whole piece.

@@ -26,6 +26,7 @@ class DamageOperator {
   };
   Probe& probe_of(std::size_t side, const std::string& vdi, std::uint32_t block) { return probes_[{side, vdi, block}]; }
   void read(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block);
+  bool inherits_loss(std::size_t side, const cluster::Vdi& vdi, Vid entry, std::uint32_t block) const;
   bool has_lost(std::size_t side, const std::string& vdi, std::uint32_t block);
   bool is_beyond_repair(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block);
   void give_up(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block);
