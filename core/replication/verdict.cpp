@@ -219,9 +219,13 @@ bool all_heard(const Question& q) {
 }
 
 // Versions above the winner can never be completed, although no member has lost anything durable. So a peering has
-// dropped them, and none was acknowledged.
+// dropped them, and none was acknowledged. Pulls and exclusions lose nothing, because they take only strips that can be
+// spared. The exception is the repair of a damaged strip, which keeps its version.
 bool newer_were_dropped(const Question& q, Version winner) {
-  const auto is_intact = [](const Answer& answer) { return is_whole(answer) && answer.blind_through == 0; };
+  const auto is_intact = [&](const Answer& answer) {
+    const bool is_marker = answer.version.sequence == 0 && !answer.interrupted;
+    return answer.blind_through == 0 && !answer.ruined && (is_whole(answer) || is_marker || answer.version <= winner);
+  };
   const auto has_losses = [](const Period& period) { return period.forced || !period.given_up.empty(); };
   return winner != Version{} && all_heard(q) && std::ranges::all_of(q.answers, is_intact) &&
          std::ranges::none_of(q.periods, has_losses) && !SD_BUG(await_dropped_commit);

@@ -22,6 +22,23 @@ TEST(AnInterruptedCommit, IsUndoneUnlessAReplicaHasLostState) {
   EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
 }
 
+TEST(AnInterruptedCommit, IsUndoneBesideAnIncompleteStripThatCannotHaveHadIt) {
+  const Version older{Version::generation_of(10, 0), 2}, kept{older.generation, 7}, dropped{older.generation, 8};
+  const auto outcome_beside = [&](const Answer& incomplete) {
+    Question question;
+    question.redundancy = {2, 2};
+    question.acting = question.places = {1, 2, 3, 4};
+    question.periods = {{10, question.acting, {}, {}}, {20, {2, 3, 4}, {}, {}}, {30, question.acting, {}, {}}};
+    question.answers = {{1, dropped, false, 1}, {2, kept, false, 2}, {3, kept, false, 3}, incomplete};
+    return judge(question).outcome;
+  };
+  using enum Verdict::Outcome;
+  EXPECT_EQ(outcome_beside({.from = 4, .version = older, .incomplete = true, .interrupted = true}), decided);
+  EXPECT_EQ(outcome_beside({.from = 4, .version = {Version::generation_of(20, 0), 0}, .incomplete = true}), decided);
+  EXPECT_EQ(outcome_beside({.from = 4, .version = dropped, .incomplete = true, .interrupted = true}), no_whole_copy);
+  EXPECT_EQ(outcome_beside({.from = 4, .version = older, .incomplete = true, .ruined = true}), no_whole_copy);
+}
+
 TEST(AnUnacknowledgedWrite, CostsNoIntactStrip) {
   const Version old{Version::generation_of(10, 0), 7}, pending{old.generation, 8};
   Question question;
