@@ -58,6 +58,21 @@ void Hardware::fail_drive(NodeMachine& victim) {
   drives_[{victim.id(), number}] = is_blank ? never : draw_return();
   victim.disconnect_drive(number);
   assess();
+  unreported_[victim.id()] = {victim.standing().id, state_.applied};
+}
+
+void Hardware::before_snapshot(Image& image, std::uint64_t entry) {
+  const auto& reports = stage_.main().state().drive_lost_at;
+  std::erase_if(unreported_, [&](const auto& each) {
+    const auto [node, failed_at] = each.second;
+    return reports.contains(node) && reports.at(node) > failed_at;
+  });
+  const auto is_unreported = [&](const auto& each) {
+    return unreported_.contains(each.first.first) && !nodes_.contains(each.first.first);
+  };
+  if (std::ranges::none_of(drives_, is_unreported)) return;
+  image.being_frozen = entry;
+  assess();
 }
 
 // Not `for_long`: the node misses some writes, and returns by itself.

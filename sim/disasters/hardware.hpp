@@ -16,6 +16,8 @@ class Hardware {
   void strike(const std::function<void()>& meanwhile);
   void restart_one();  // for a moment, perhaps by a loss of power
   void free_space();
+  // The snapshot may enter the log before the report of a drive that has already failed.
+  void before_snapshot(Image& image, std::uint64_t entry);
   // Whatever can be repaired is from now on.
   void repair_all();
 
@@ -55,7 +57,8 @@ class Hardware {
   cluster::State state_;             // the newest that was seen
   std::map<MachineId, Time> nodes_;  // that have failed, and when they can start
   std::map<Drive, Time> drives_;     // likewise; those of a dead node are not listed if they died with it
-  std::map<MachineId, std::uint64_t> last_applied_;  // when each node last failed
+  std::map<MachineId, std::uint64_t> last_applied_;                   // when each node last failed
+  std::map<MachineId, std::pair<NodeId, std::uint64_t>> unreported_;  // nodes, and the log index when a drive failed
   std::set<Drive> salvaged_;
   std::set<MachineId> replaced_;
 };

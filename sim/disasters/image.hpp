@@ -48,7 +48,7 @@ struct Cell {
 struct Image {
   std::string name;
   std::vector<Cell> cells;
-  std::uint64_t being_frozen = 0;  // the created_index of the last entry whose snapshot got no reply
+  std::uint64_t being_frozen = 0;  // the created_index of the last entry whose snapshot may precede a loss in the log
   [[nodiscard]] bool is_snapshot() const { return name.contains('@'); }
 };
 

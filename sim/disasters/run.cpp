@@ -67,6 +67,7 @@ class Run {
   Reply freeze(const client::SdRequest& request) {
     const cluster::Vdi* vdi = stage_.main().state().find("a");
     const std::uint64_t entry = vdi ? vdi->created_index : 0;
+    hardware_.before_snapshot(images_.front(), entry);
     Reply reply = stage_.call(request);
     if (!reply) images_.front().being_frozen = entry;
     return reply;
