@@ -89,8 +89,11 @@ class Run {
     const Reply reply = clones ? freeze(client::VdiClone{"a", name}) : freeze(client::VdiSnapshot{"a", tag});
     // Like `dog`, it waits for the cut: an owner that lags behind the log still writes to the frozen entry.
     const auto is_cut = [&] {
-      const auto page =
-          protection::decoded<client::VdiDetailsPage>(stage_.call(client::VdiDetails{clones ? name : "a"}));
+      if (!clones) {
+        const auto page = protection::decoded<client::VdiPage>(stage_.call(client::VdiList{0, name}));
+        return page && !page->vdis.empty() && page->vdis.front().ready;
+      }
+      const auto page = protection::decoded<client::VdiDetailsPage>(stage_.call(client::VdiDetails{name}));
       return page && !page->entries.empty() && !page->entries.front().awaits_cut;
     };
     if (error_of(reply).empty() && images_.size() < 5 && stage_.until(is_cut, seconds(3)))
