@@ -47,7 +47,7 @@ Vid Ancestors::target(Vid source) const {
   if (source == 0 || parent_ == 0) return 0;
   const cluster::Vdi* vdi = find(source);
   if (!vdi) return parent_;
-  if (!vdi->hidden || context_.state.level < layers_level || SD_BUG(read_moved_blocks)) return source;
+  if (!vdi->hidden || SD_BUG(read_moved_blocks)) return source;
   if (std::exchange(targets_at_, context_.state.applied) != context_.state.applied) targets_.clear();
   const auto [at, unknown] = targets_.try_emplace(source, parent_);
   if (unknown)

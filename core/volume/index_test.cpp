@@ -129,6 +129,24 @@ TEST(IndexEntries, ACopyThatCanReadNothingWritesNone) {
   EXPECT_GT(entries, 0u);
 }
 
+// A late copy may have given the snapshot in between its own object, so that the deleted one could free its data.
+TEST(SharedObjects, OfADeletedSnapshotAreReadThroughTheNextSnapshot) {
+  for (Level level = first_level; level <= layers_level; ++level) {
+    SparseDisk disk(level);
+    const cluster::DiskId oldest = disk.snapshot("oldest");
+    disk.follow_snapshot();
+    const cluster::DiskId between = disk.snapshot("between");
+    disk.follow_snapshot();
+    disk.holder = oldest.vid;
+    disk.is_parent_damaged = true;
+    disk.ask(IoRequest::Kind::read, 0, limits::block_size);
+    EXPECT_EQ(disk.last_read_ancestor, oldest.vid);
+    disk.apply(cluster::DeleteVdi{oldest});
+    disk.ask(IoRequest::Kind::read, 0, limits::block_size);
+    EXPECT_EQ(disk.last_read_ancestor, between.vid) << "level " << int{level};
+  }
+}
+
 // Begins a generation with the same replicas.
 void add_small_node(SparseDisk& disk) {
   cluster::Member small = *disk.state().member(3);

@@ -114,6 +114,8 @@ class SparseDisk {
   std::function<Status()> parents_reply = [] { return Status::ok; };  // about a page of its index
   std::set<Oid> queried;                                              // data objects whose members were asked
   bool is_parent_damaged = false;                                     // otherwise reads of it get no reply
+  std::optional<Vid> holder;  // of every object, according to the parent; by default the parent itself
+  Vid last_read_ancestor = 0;
   std::size_t round_trips = 0;
 
  private:
@@ -131,10 +133,11 @@ class SparseDisk {
     }
   }
   void answer_as_parent(const AncestorRequest& asked) {
+    if (asked.request.kind == IoRequest::Kind::read) last_read_ancestor = asked.request.vid;
     if (asked.request.kind == IoRequest::Kind::read && is_parent_damaged)
       return volume_->on_ancestor(now_, asked.id, Status::damaged, {}, out_);
     if (asked.request.kind != IoRequest::Kind::owners) return;
-    const std::vector objects(asked.request.length, ObjectMap::Object{asked.request.vid});
+    const std::vector objects(asked.request.length, ObjectMap::Object{holder.value_or(asked.request.vid)});
     volume_->on_ancestor(now_, asked.id, parents_reply(), {pool_.copy_of(ObjectMap::encode_answer(objects))}, out_);
   }
   void answer(NodeId member, const peer::ObjectRequest& asked) {
