@@ -374,8 +374,10 @@ void Index::on_generation() {
 }
 
 void Index::on_serving() {
-  for (const auto& waiting : map_.take_waiters_of_loaded())
-    for (const std::uint64_t id : waiting) waiters_.admit(id);
+  for (const auto& waiting : map_.take_waiters_of_loaded()) {
+    for (const std::uint64_t id : waiting.operations) waiters_.admit(id);
+    for (const std::uint64_t io : waiting.requests) waiters_.answer_map(io);
+  }
 }
 
 // Else nobody might want the object again, and its copy would lie there, named by no index.

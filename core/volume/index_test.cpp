@@ -147,6 +147,16 @@ TEST(SharedObjects, OfADeletedSnapshotAreReadThroughTheNextSnapshot) {
   }
 }
 
+TEST(IndexEntries, AreReportedOnlyWithALease) {
+  for (const IoRequest::Kind kind : {IoRequest::Kind::map, IoRequest::Kind::owners}) {
+    SparseDisk disk(layers_level);
+    disk.write(0);
+    disk.set_serving(false);
+    EXPECT_EQ(disk.ask(kind, 0, 1), std::nullopt);
+    EXPECT_EQ(disk.set_serving(true), Status::ok);
+  }
+}
+
 // Begins a generation with the same replicas.
 void add_small_node(SparseDisk& disk) {
   cluster::Member small = *disk.state().member(3);

@@ -141,10 +141,10 @@ void ObjectMap::wait_for_map(std::uint32_t page, std::uint64_t request) {
   pages_[page].waiters.requests.push_back(request);
 }
 
-std::vector<std::vector<std::uint64_t>> ObjectMap::take_waiters_of_loaded() {
-  std::vector<std::vector<std::uint64_t>> all;
+std::vector<ObjectMap::Waiters> ObjectMap::take_waiters_of_loaded() {
+  std::vector<Waiters> all;
   for (auto& [number, page] : pages_)
-    if (page.loaded) all.push_back(std::exchange(page.waiters.operations, {}));
+    if (page.loaded) all.push_back(std::exchange(page.waiters, {}));
   return all;
 }
 

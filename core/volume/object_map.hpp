@@ -107,8 +107,8 @@ class ObjectMap {
 
   void wait(std::uint32_t page, std::uint64_t operation);
   void wait_for_map(std::uint32_t page, std::uint64_t request);
-  // The node may serve again: the operations that waited for loaded pages, taken out page by page in ascending order.
-  std::vector<std::vector<std::uint64_t>> take_waiters_of_loaded();
+  // The node may serve again: the waiters of loaded pages, taken out page by page in ascending order.
+  std::vector<Waiters> take_waiters_of_loaded();
 
   // The page may have changed: what is loaded, or is being loaded, is read again when it is wanted.
   void forget(std::uint32_t page);

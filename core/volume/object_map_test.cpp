@@ -120,8 +120,10 @@ TEST(ObjectMap, OnlyWaitersOfLoadedPagesAreTakenOut) {
   map.wait(0, 1);
   map.begin_load(1);
   map.wait(1, 2);
-  EXPECT_EQ(map.take_waiters_of_loaded(), (std::vector<Ids>{{1}}));
-  EXPECT_EQ(map.take_waiters_of_loaded(), (std::vector<Ids>{{}}));
+  const auto waiters = map.take_waiters_of_loaded();
+  ASSERT_EQ(waiters.size(), 1u);
+  EXPECT_EQ(waiters[0].operations, Ids{1});
+  EXPECT_EQ(map.take_waiters_of_loaded().at(0).operations, Ids{});
   EXPECT_EQ(map.on_failed(1).operations, (Ids{2}));
 }
 

@@ -67,11 +67,12 @@ class SparseDisk {
     request.origin = {self, ++number_};
     if (kind == IoRequest::Kind::write) request.payload.push_back(pool_.zeros(length));
     volume_->submit(now_, number_, std::move(request), out_);
-    answer_all();
-    const auto done = std::exchange(out_.done, {});
-    if (done.empty()) return std::nullopt;
-    last_payload_ = done.back().payload;
-    return done.back().status;
+    return take_reply();
+  }
+  // Returns the status of a request that ends meanwhile.
+  std::optional<Status> set_serving(bool serving) {
+    volume_->set_serving(now_, serving, out_);
+    return take_reply();
   }
   const Payload& last_payload() const { return last_payload_; }  // of the reply to `ask`
   void write(std::uint64_t offset) { ASSERT_EQ(ask(IoRequest::Kind::write, offset, limits::block_size), Status::ok); }
@@ -126,6 +127,13 @@ class SparseDisk {
   };
 
   Version first_version() const { return {Version::generation_of(state_.generation(vid_), 0), 1}; }
+  std::optional<Status> take_reply() {
+    answer_all();
+    const auto done = std::exchange(out_.done, {});
+    if (done.empty()) return std::nullopt;
+    last_payload_ = done.back().payload;
+    return done.back().status;
+  }
   void answer_all() {
     for (; !out_.requests.empty() || !out_.asked.empty(); ++round_trips) {
       for (const auto& [to, asked] : std::exchange(out_.requests, {})) answer(to, asked);

@@ -412,7 +412,9 @@ void Volume::answer_map(std::uint64_t id) {
   const bool skips_blank = io.kind == IoRequest::Kind::map && !ancestors_.any();
   for (std::uint32_t page = ObjectMap::page_of(first); count > 0 && page <= ObjectMap::page_of(first + count - 1);
        ++page) {
-    if ((skips_blank && index_.is_blank(page * ObjectMap::page_entries)) || index_.load(page)) continue;
+    if (skips_blank && index_.is_blank(page * ObjectMap::page_entries)) continue;
+    // Without a lease, another owner may have moved an ancestor's object here while the page was being loaded.
+    if (index_.load(page) && context_.serving) continue;
     index_.wait_for_map(page, id);
     io.parts_left = 1;
     return;
