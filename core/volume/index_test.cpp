@@ -148,11 +148,11 @@ TEST(SharedObjects, OfADeletedSnapshotAreReadThroughTheNextSnapshot) {
 }
 
 TEST(IndexEntries, AreReportedOnlyWithALease) {
-  for (const IoRequest::Kind kind : {IoRequest::Kind::map, IoRequest::Kind::owners}) {
+  for (const IoRequest::Kind kind : {IoRequest::Kind::map, IoRequest::Kind::owners, IoRequest::Kind::layers}) {
     SparseDisk disk(layers_level);
     disk.write(0);
     disk.set_serving(false);
-    EXPECT_EQ(disk.ask(kind, 0, 1), std::nullopt);
+    EXPECT_EQ(disk.ask(kind, limits::object_size, 1), std::nullopt);
     EXPECT_EQ(disk.set_serving(true), Status::ok);
   }
 }

@@ -80,7 +80,7 @@ bool LayerRequests::admit(std::uint64_t id) {
       op.kind != Op::Kind::loss)
     return false;
   const std::uint32_t index = op.cause.entry, page = ObjectMap::page_of(index);
-  if (!index_.load(page)) {
+  if (!index_.load(page) || !context_.serving) {  // see Volume::answer_map
     index_.wait(page, id);
     return true;
   }
