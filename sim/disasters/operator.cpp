@@ -196,10 +196,10 @@ bool Operator::salvage(NodeMachine& host, Drive drive) {
   if (stage_.until([&] { return state_of_drive() != DiskStatus::State::starting; }, seconds(20)) &&
       state_of_drive() == DiskStatus::State::gone)
     hardware_.on_salvaged(drive);
-  if (host.running() && status_of(host).disks.back().why.contains("keep the drive")) {
-    hardware_.keep(drive);
-    return true;
-  }
+  const std::string why = host.running() ? status_of(host).disks.back().why : "";
+  if (why.contains("keep the drive")) return hardware_.keep(drive), true;
+  // Such as that of a replacement that never joined. Its data, if it has any, still counts as surviving.
+  if (why.contains("nothing on it shows")) return hardware_.on_salvaged(drive), true;
   return state_of_drive() != DiskStatus::State::refused;  // another remedy has to come first, such as a new drive
 }
 
