@@ -57,6 +57,9 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
   std::string data;
   for (Cell& cell : cells)
     data += bytes_of(cell.history.emplace_back(change.kind < Kind::zeros ? ++last_stamp_ << 8 | 0x5a : 0));
+  // Without the index, a hole shows a snapshot's block, even if the guest never flushes the trim.
+  if (change.kind == Kind::trim)
+    for (Cell& cell : cells) cell.may_be_lost = cell.may_be_lost || cell.has_lost_base;
   for (const std::size_t edge : {change.first, change.end}) {
     if (edge % 2 == 0) continue;
     Cell& other_half = change.image->cells[edge == change.first ? edge - 1 : edge];
