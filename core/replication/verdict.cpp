@@ -395,7 +395,10 @@ Verdict judge(const Question& q) {
   verdict.dropped = verdict.winner < versions_of(q).front();
   if (coded && behind_settled(q, verdict.winner) && !newer_were_dropped(q, verdict.winner)) return too_few_left(q);
   if ((!all_covered(q, verdict.winner) || (coded && !may_drop_newer(q, verdict.winner))) && !SD_BUG(skip_peering)) {
-    verdict.outcome = Verdict::Outcome::waits_for_members;
+    // A first write that is pending on too few strips is as lost as one that they have committed.
+    const bool is_lost = coded && verdict.winner == Version{} && all_covered(q, verdict.winner) && all_heard(q) &&
+                         awaits_no_more_strips(q);
+    verdict.outcome = is_lost ? Verdict::Outcome::given_up : Verdict::Outcome::waits_for_members;
     return verdict;
   }
   const auto given_up = [&](const Period& period) { return too_many_given_up(period, q); };

@@ -39,6 +39,22 @@ TEST(AnInterruptedCommit, IsUndoneBesideAnIncompleteStripThatCannotHaveHadIt) {
   EXPECT_EQ(outcome_beside({.from = 4, .version = older, .incomplete = true, .ruined = true}), no_whole_copy);
 }
 
+TEST(ALastPendingStrip, IsGivenUpOnceTheOtherDrivesAreDeclaredLost) {
+  Question question;
+  question.redundancy = {2, 1};
+  question.acting = question.places = {1, 2, 3};
+  question.periods = {{30, {2, 3}, {}, {}}, {50, question.acting, {}, {}}};
+  question.declared_at = 45;
+  question.answers = {{1, {Version::generation_of(20, 0), 1}, false, 1, {Version{}}}};
+  for (const NodeId node : {2u, 3u})
+    question.answers.push_back({.from = node, .version = {}, .incomplete = true, .blind_through = 38, .ruined = true});
+  question.answers[1].declared_lost = true;
+  question.answers[2].ruined = false;
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::waits_for_members);
+  question.answers[2].ruined = question.answers[2].declared_lost = true;
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::given_up);
+}
+
 TEST(AnUnacknowledgedWrite, CostsNoIntactStrip) {
   const Version old{Version::generation_of(10, 0), 7}, pending{old.generation, 8};
   Question question;
