@@ -394,14 +394,14 @@ Verdict judge(const Question& q) {
   verdict.winner = acknowledged && !(coded && behind_settled(q, *acknowledged)) ? *acknowledged : *newest_of_all;
   verdict.dropped = verdict.winner < versions_of(q).front();
   if (coded && behind_settled(q, verdict.winner) && !newer_were_dropped(q, verdict.winner)) return too_few_left(q);
+  const auto given_up = [&](const Period& period) { return too_many_given_up(period, q); };
   if ((!all_covered(q, verdict.winner) || (coded && !may_drop_newer(q, verdict.winner))) && !SD_BUG(skip_peering)) {
-    // A first write that is pending on too few strips is as lost as one that they have committed.
-    const bool is_lost = coded && verdict.winner == Version{} && all_covered(q, verdict.winner) && all_heard(q) &&
-                         awaits_no_more_strips(q);
+    // A version that may not be dropped is lost if too few strips have it and the others have been given up.
+    const bool is_lost = awaits_no_more_strips(q) && all_heard(q) && all_covered(q, verdict.winner) &&
+                         std::ranges::any_of(q.periods, given_up);
     verdict.outcome = is_lost ? Verdict::Outcome::given_up : Verdict::Outcome::waits_for_members;
     return verdict;
   }
-  const auto given_up = [&](const Period& period) { return too_many_given_up(period, q); };
   verdict.doubted = is_in_doubt(q, verdict.winner);
   const bool is_witnessed = q.declared_at != 0 && !verdict.doubted;
   if ((verdict.winner == Version{} && !is_witnessed && std::ranges::any_of(q.periods, given_up)) ||

@@ -55,6 +55,20 @@ TEST(ALastPendingStrip, IsGivenUpOnceTheOtherDrivesAreDeclaredLost) {
   EXPECT_EQ(judge(question).outcome, Verdict::Outcome::given_up);
 }
 
+TEST(ALastPendingStrip, IsGivenUpBesideOutdatedStripsToo) {
+  const Version old{Version::generation_of(20, 0), 1}, pending{old.generation, 2};
+  Question question;
+  question.redundancy = {2, 2};
+  question.acting = question.places = {1, 2, 3, 4};
+  question.periods = {{30, {3, 4}, {}, {}}, {50, question.acting, {}, {}}};
+  question.declared_at = 45;
+  question.answers = {{1, pending, false, 1, {old}}, {2, old, false, 2}};
+  for (const NodeId node : {3u, 4u})
+    question.answers.push_back(
+        {.from = node, .version = {}, .incomplete = true, .blind_through = 38, .ruined = true, .declared_lost = true});
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::given_up);
+}
+
 TEST(AnUnacknowledgedWrite, CostsNoIntactStrip) {
   const Version old{Version::generation_of(10, 0), 7}, pending{old.generation, 8};
   Question question;
