@@ -75,10 +75,11 @@ std::vector<Leadership::Silent> Leadership::silent(Time now, const cluster::Stat
     const bool gone = is_gone(member);
     const Time due_at = last_lease(id) + patience;
     any_gone = any_gone || gone;
+    const bool is_silent_too = !watch || !watch->granted || now + timing_.lease / 4 >= due_at;
     if (gone || now >= due_at)
       found.push_back({id, member.incarnation, gone});
     else if (!SD_BUG(remove_early))  // its short timeout would make every member seem due soon
-      others_soon = others_soon || (now + timing_.lease / 4 >= due_at && !SD_BUG(remove_one_by_one));
+      others_soon = others_soon || (is_silent_too && !SD_BUG(remove_one_by_one));
   }
   if (found.empty() || (others_soon && !any_gone)) return {};
   SD_SOMETIMES(any_gone, member_gone);

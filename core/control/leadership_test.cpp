@@ -66,6 +66,18 @@ TEST(Leadership, ThoseThatFellSilentTogetherAreTakenOutTogether) {
 #endif
 }
 
+TEST(Leadership, TheOldLeaderIsRemovedTogetherWithAMemberThatHasBeenSilentSinceTheElection) {
+  const auto state = some_members(3);
+  const Leadership::Elected elected{2, seconds(10), 2, seconds(9)};
+  Leadership leader(timing, elected);
+  EXPECT_EQ(ids(leader.silent(seconds(12) + milliseconds(500), state, 1, nobody_gone)), Ids{});
+  EXPECT_EQ(ids(leader.silent(seconds(13) + milliseconds(500), state, 1, nobody_gone)), (Ids{2, 3}));
+
+  Leadership has_heard(timing, elected);
+  has_heard.on_granted(seconds(12), 3, 0, {});
+  EXPECT_EQ(ids(has_heard.silent(seconds(12) + milliseconds(500), state, 1, nobody_gone)), Ids{2});
+}
+
 TEST(Leadership, WhoIsGivenTheLogAndNeverBecomesAMemberIsAStranger) {
   auto state = some_members(2);
   Leadership leader(timing, {2, 0, 0, 0});
