@@ -58,7 +58,7 @@ void Device::update(Queue& queue, bool may_return) {
   } else {
     queue.ring.emplace(memory_, *rings, inflight_ ? inflight_->queue(queue.index) : InflightQueue(),
                        (features_ & feature::event_index) != 0);
-    if (queue.ring->take_unflushed_mark()) requests_.unflushed().on_unknown_writes();
+    requests_.unflushed().inherit(queue.ring->take_unflushed_mark());
     // An earlier process may have died between a completion and its interrupt.
     if (!SD_BUG(vhost_lost_interrupt)) queue.interrupt();
   }
@@ -96,7 +96,7 @@ bool Device::drain(bool to_stop) {
 void Device::stop(Queue& queue) {
   if (queue.mapped) queue.ring->want_kicks(true);
   if (queue.mapped && requests_.unflushed().position() != 0 && !SD_BUG(vhost_stop_without_flush))
-    queue.ring->mark_unflushed();
+    queue.ring->mark_unflushed(requests_.unflushed().position());
   if (queue.ring) queue.base = queue.ring->base();
   queue.ring.reset();
   queue.kick.reset();

@@ -170,9 +170,9 @@ TEST(VhostDevice, TheNextProcessKnowsOfUnflushedWrites) {
   });
 }
 
-std::uint64_t position_after_migration(Status flush) {
+std::uint64_t position_after_migration(Status flush, std::uint64_t position = 40) {
   Rig r;
-  write_at_position(r, 40);
+  write_at_position(r, position);
   r.guest.begin_logging(r.node->link);
   r.node->run();
   r.guest.copy_memory();
@@ -202,6 +202,14 @@ TEST(VhostDevice, AMigrationHidesNoLostWrites) {
   EXPECT_EQ(position_after_migration(Status::ok), 0u);
   expect_only_bug_breaks(SimBug::vhost_stop_without_flush,
                          [] { return position_after_migration(Status::lost_writes) != 0; });
+}
+
+// An earlier position would fail the guest's requests for a loss from before its writes.
+TEST(VhostDevice, AMigrationWhoseFlushFailsKeepsThePosition) {
+  constexpr std::uint64_t highest = (1u << 30) - 1;
+  for (const std::uint64_t position : std::initializer_list<std::uint64_t>{1, 40, 65536, 0x12345678, highest})
+    EXPECT_EQ(position_after_migration(Status::unavailable, position), position);
+  EXPECT_EQ(position_after_migration(Status::unavailable, (1ull << 40) + 5), highest);
 }
 
 TEST(VhostDevice, SleepsWhileAStopWaitsForAReplay) {

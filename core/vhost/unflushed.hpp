@@ -26,9 +26,9 @@ class Unflushed {
     ++changes_;
     if (position_ == 0) set(current_position());
   }
-  // Another node has acknowledged writes that it could not flush.
-  void on_unknown_writes() {
-    if (position_ == 0) set(1);
+  // Of writes that another node has acknowledged and could not flush; 0: none.
+  void inherit(std::uint64_t position) {
+    if (position_ == 0) set(position);
   }
   Mark mark(bool changes_in_flight) const { return changes_in_flight ? Mark() : changes_; }
   void on_flushed(Mark mark) {

@@ -1,5 +1,7 @@
 #include "core/vhost/virtqueue.hpp"
 
+#include <algorithm>
+
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/vhost/shared.hpp"
@@ -123,12 +125,18 @@ void Virtqueue::want_kicks(bool on) {
   if (on) std::atomic_thread_fence(std::memory_order_seq_cst);
 }
 
-void Virtqueue::mark_unflushed() { set_used(ring_flags, ring_unflushed); }
+// The event index holds the low 16 bits. The other 14 are in the flags, between ring_no_notify and ring_unflushed.
+void Virtqueue::mark_unflushed(std::uint64_t position) {
+  position = std::min<std::uint64_t>(position, (1u << 30) - 1);  // an earlier position hides no loss
+  set_used(kick_event_at(), static_cast<std::uint16_t>(position));
+  set_used(ring_flags, static_cast<std::uint16_t>(ring_unflushed | position >> 16 << 1));
+}
 
-bool Virtqueue::take_unflushed_mark() {
-  if ((load<std::uint16_t>(rings_.used + ring_flags) & ring_unflushed) == 0) return false;
+std::uint64_t Virtqueue::take_unflushed_mark() {
+  const std::uint64_t flags = load<std::uint16_t>(rings_.used + ring_flags);
+  if ((flags & ring_unflushed) == 0) return 0;
   set_used<std::uint16_t>(ring_flags, 0);
-  return true;
+  return (flags ^ ring_unflushed) >> 1 << 16 | load<std::uint16_t>(rings_.used + kick_event_at());
 }
 
 }  // namespace sd::vhost

@@ -44,9 +44,10 @@ class Virtqueue {
   // After enabling kicks, check `has_request` again.
   void want_kicks(bool on);
   // A queue stops although the guest's writes could not be flushed. Only guest memory reaches the target of a
-  // migration, so the mark is a bit of the used ring's flags that drivers ignore.
-  void mark_unflushed();
-  bool take_unflushed_mark();
+  // migration, so their position is left in bits of the used ring's flags that drivers ignore, and in its event index.
+  // That may suppress a kick, so a queue is polled when it starts.
+  void mark_unflushed(std::uint64_t position);
+  std::uint64_t take_unflushed_mark();  // 0: there is none
 
  private:
   std::uint16_t available_index() const;
