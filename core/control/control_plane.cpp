@@ -4,6 +4,7 @@
 
 #include "core/base/rejoin_advice.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/sidelining.hpp"
 #include "core/compat/commands.hpp"
 #include "core/control/asked_for.hpp"
 
@@ -265,7 +266,15 @@ void ControlPlane::ask_for_lease(Time now) {
   send_lease_request(now);
 }
 
+// With a lease it would keep its VDIs, and could not serve them in a later epoch.
+bool ControlPlane::leaves_for_full_log(Time now) const {
+  if (!context_.raft->lacks_space() || lease_.lag(now) < context_.options.lease) return false;
+  const cluster::Member* self = context_.state.member(context_.self());
+  return self && (self->sidelined || cluster::leaves_when_full(context_.state, self->id));
+}
+
 void ControlPlane::send_lease_request(Time now) {
+  if (leaves_for_full_log(now)) return;
   if (!lease_.may_ask(now) && !SD_BUG(ask_for_useless_leases)) return;
   lease_.on_asked(now);
   context_.send(context_.raft->leader(), peer::LeaseRequest{context_.identity.incarnation(), now, clean_,

@@ -140,6 +140,7 @@ class ControlPlane {
   bool awaits_refusal(Time now) const;
   void note_leader(Time now);
   void ask_for_lease(Time now);
+  bool leaves_for_full_log(Time now) const;
   void send_lease_request(Time now);
   void send_proposals(Time now);
   void found_anew(Time now);

@@ -48,6 +48,8 @@ class Lease {
 
   // The state holds all that was decided before `since`.
   bool is_current(Time since) const { return current_as_of_ >= since; }
+  // For how long the state has lacked entries that the leader has committed.
+  Time lag(Time now) const { return awaited_.sent > current_as_of_ ? now - awaited_.sent : 0; }
   void on_answer(Time sent, std::uint64_t committed, std::uint64_t applied) {
     // An index that is waited for is not replaced: under a steady stream of commands none would ever be reached.
     if (awaited_.sent > current_as_of_ && committed > applied) return;

@@ -184,8 +184,12 @@ void Node::Impl::tick(Time now, Effects& fx) {
   control.tell_refusals(now);
   storage.tick(now, fx);
   if (storage.use_noted(now)) replica->on_state(now, serves_owners(), replica_fx);
-  if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
+  // A node that cannot follow the log would never see its epoch, and ask for another one every second.
+  if (control.is_member() && control.is_current(now, asked_for_epoch_at) &&
+      (storage.tells_of_loss(now) || replica->wants_new_epoch(now))) {
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
+    asked_for_epoch_at = now;
+  }
   report_storage_loss(now);
   report_drives(now);
   if (auto marks = storage.new_marks(now, false)) control.propose_untracked(now, std::move(*marks));

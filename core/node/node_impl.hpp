@@ -276,7 +276,8 @@ struct Node::Impl final : Peers::Sink, VdiShard::Uplink {
   Time current_as_of = 0, current_wanted = 0;  // see shard_message::Lease
   std::uint64_t last_ticket = 0;               // of the client port's requests
   Time removed_at = 0;                         // see Tenure
-  cluster::Evacuate evacuation;                // the last one that this node proposed
+  Time asked_for_epoch_at = 0, asked_to_be_sidelined_at = 0;
+  cluster::Evacuate evacuation;  // the last one that this node proposed
   Due due;
   std::optional<cluster::MarkScrub> last_scrub_mark;  // proposed when the node was told to stop
   Seen seen;

@@ -42,9 +42,12 @@ void Node::Impl::watch_replicas(Time now, Effects& fx) {
     for (auto& command : probations.tick(now, identity.id(), fx.log))
       control.propose_untracked(now, std::move(command));
   const cluster::State& state = control.state();
-  if (replica->take_refused_marker() && cluster::leaves_when_full(state, identity.id()))
+  const bool log_is_full = control.raft().lacks_space() && control.is_current(now, asked_to_be_sidelined_at);
+  if ((replica->take_refused_marker() || log_is_full) && cluster::leaves_when_full(state, identity.id())) {
     control.propose_untracked(
         now, cluster::Sideline{identity.id(), state.epoch(), identity.id(), cluster::Probation::Cause::slow_drive});
+    asked_to_be_sidelined_at = now;
+  }
   if (!vdis.latency.tick(now, identity.id(), state, serving())) return;
   const ShardCounts all = counts();
   if (const Time remote = all.all_remote_slow; !std::exchange(link_is_slow, remote != 0) && remote != 0)

@@ -60,6 +60,8 @@ std::string Node::Impl::trouble_at(Time now) const {
            to_string(Endpoint{options.address.address, static_cast<std::uint16_t>(options.address.port + 1)}) +
            "; open that port in the firewall, check --advertise, and run `dog cluster check` at the seed";
   if (!control.is_member()) return "has not joined the cluster yet: no node that is part of a majority can be reached";
+  if (!control.lease().holds(now) && control.raft().lacks_space())
+    return "cannot write its cluster log; free some space on the file system of its data directory";
   if (!control.lease().holds(now)) return "a majority of the cluster cannot be reached, so this node has no lease";
   if (!control.claimant(now).empty()) return "an existing cluster knows this address; see `dog cluster check`";
   if (!control.state().formatted) return "the cluster is not formatted; run `dog cluster format`";
