@@ -156,6 +156,16 @@ TEST_F(Absence, OneOfManyIsNotMissed) {
   EXPECT_TRUE(state.missing().empty()) << "1 and 2 hold all that was acknowledged";
 }
 
+TEST_F(Absence, OneIsMissedIfTheZonesHeldNoStripToSpare) {
+  for (NodeId id = 1; id <= 3; ++id) join(id);
+  ASSERT_EQ(run(Format{1, 0, false, Redundancy{2, 1}.policy()}).status, Status::ok);
+  run(Remove{3, 1, false});
+  ASSERT_EQ(run(Expel{3, 1}).status, Status::ok);
+  run(MarkClean{state.epoch()});
+  run(Remove{2, 1, false});
+  EXPECT_EQ(state.missing(), std::vector<NodeId>{2});
+}
+
 TEST_F(Absence, WhatIsGivenUpIsNotMissed) {
   cluster(3, 3);
   run(Remove{1, 1, true});

@@ -142,17 +142,17 @@ bool State::is_forgettable(const Member& member) const {
          (!is_in_open_history(*this, member.id) || SD_BUG(forget_early));
 }
 
+// How many zones must be lost so that an object is. With fewer zones than replicas it has less to spare.
+static std::size_t fatal_losses(Redundancy redundancy, std::size_t zones) {
+  const std::size_t placed = std::min<std::size_t>(redundancy.size(), zones);
+  return placed < redundancy.data ? std::min(placed, redundancy.parity + std::size_t{1}) : placed - redundancy.data + 1;
+}
+
 std::vector<NodeId> State::missing() const {
-  const auto fatal_losses = [](std::uint8_t code, std::uint8_t number) {
-    return code == 0 ? std::size_t{number} : Redundancy::of_policy(code).parity + std::size_t{1};
-  };
-  std::map<PoolId, std::size_t> fatal_by_pool{{default_pool, fatal_losses(policy, copies)}};
-  for (const Vdi* vdi : kinds()) {
-    std::size_t& fatal = fatal_by_pool.try_emplace(vdi->pool, SIZE_MAX).first->second;
-    fatal = std::min(fatal, fatal_losses(vdi->policy, vdi->copies));
-  }
+  std::map<PoolId, std::vector<Redundancy>> by_pool{{default_pool, {redundancy_of(copies, policy)}}};
+  for (const Vdi* vdi : kinds()) by_pool[vdi->pool].push_back(redundancy_of(vdi->copies, vdi->policy));
   std::set<NodeId> missing;
-  for (const auto& [pool, fatal] : fatal_by_pool) {
+  for (const auto& [pool, redundancies] : by_pool) {
     const std::vector<EpochRecord> history = history_of(*this, pool);
     for (std::size_t i = 0; i + 1 < history.size(); ++i) {
       const EpochRecord& epoch = history[i];
@@ -161,7 +161,8 @@ std::vector<NodeId> State::missing() const {
         zones.insert(m.zone);
         if (!is_up(m.id, m.incarnation) || presence_of(*this, epoch, m) != Presence::present) lost.insert(m.zone);
       }
-      if (lost.empty() || lost.size() < std::min(fatal, zones.size())) continue;
+      const auto is_fatal = [&](Redundancy each) { return lost.size() >= fatal_losses(each, zones.size()); };
+      if (lost.empty() || std::ranges::none_of(redundancies, is_fatal)) continue;
       for (const RingMember& m : epoch.members)
         if (const Member* now = member(m.id); m.up && !m.given_up && (!now || !now->up)) missing.insert(m.id);
     }
