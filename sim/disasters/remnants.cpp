@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/index_entry.hpp"
 #include "core/base/loss_note.hpp"
 #include "core/store/store.hpp"
 
@@ -69,6 +70,17 @@ std::set<Stamp> stamps_of_partial(OfflineStore& drive, ObjectKey key, Version ve
   return stamps;
 }
 
+// The objects that the beginning of an index names as its own.
+std::set<Oid> named_in(const StoreDone& read, Vid vid) {
+  std::string bytes;
+  for (const Slice& slice : read.data) bytes += slice.text();
+  Reader reader(bytes);
+  std::set<Oid> named;
+  for (std::uint32_t index = 0; index < bytes.size() / limits::index_entry_size; ++index)
+    if (IndexEntry::decode(reader, vid).kind == IndexEntry::Kind::own) named.insert(Oid::data(vid, index));
+  return named;
+}
+
 std::string describe(ObjectKey key, const StoreDone& copy) {
   const auto text_of = [](Version version) {
     return std::to_string(version.log_index()) + "." + std::to_string(version.sequence);
@@ -105,6 +117,8 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
                 {{machine.id(), number}, own_strip, {}, remnants::stamps_of_partial(drive, {oid, strip}, version)});
           continue;
         }
+        if (oid == Oid::index_object(oid.vid(), 0))
+          named_.merge(remnants::named_in(drive.read({oid, strip}), oid.vid()));
         if (!oid.is_remains()) {
           Version& newest = (oid.is_data() && LossNote::decode(found.note).fillable.any() ? noted_ : newest_)[oid];
           newest = std::max(newest, version);
@@ -151,6 +165,7 @@ bool Remnants::loses_witness(const cluster::Vdi& entry, const Copies& copies, co
 
 void Remnants::assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away) {
   Copies copies;
+  named_.clear();
   for (const auto& machine : stage_.main().world.nodes) add_copies(*machine, copies);
   for (const auto& [node, number] : destroyed)
     stage_.trace("checker", NodeMachine::drive_path(node, number) + " is destroyed");
@@ -178,6 +193,11 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
                  is_intact(*entry, Oid::data(entry->vid, index), copies, without);
         });
       };
+      // A merge that passes on only holes stores nothing, as a trim does.
+      const auto names_unwritten = [&](const cluster::Vdi* entry) {
+        return named_.contains(Oid::data(entry->vid, index)) && !newest_.contains(Oid::data(entry->vid, index));
+      };
+      cell.may_be_hidden = cell.may_be_hidden || std::ranges::any_of(entries_read_by(state, *vdi), names_unwritten);
       cell.has_lost_base = cell.has_lost_base || !can_be_read(absent);
       const auto own = copies.find(Oid::data(vdi->vid, index));
       // A later trim has made it a hole, which only the index tells from a snapshot's block.

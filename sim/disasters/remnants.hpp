@@ -45,6 +45,7 @@ class Remnants {
   std::map<Oid, Version> newest_;          // that any drive was seen to have
   std::map<Oid, Version> noted_;           // likewise, of versions that wait to be filled
   std::map<Oid, Version> before_rebuild_;  // of each index: the newest that was not rebuilt
+  std::set<Oid> named_;                    // by an index, at the last assessment
 };
 
 }  // namespace sd::sim::disasters
