@@ -48,7 +48,10 @@ ActingSet IndexRebuild::next_step() {
         if (!member_set::contains(holders, copy.member)) holders.push_back(copy.member);
         strips |= 1u << copy.strip;
       }
-    if (const auto older = older_entry(); older && older->kind == IndexEntry::Kind::own) {
+    if (const auto older = older_entry(); forgets_loss(older)) {
+      const bool is_trimmed = older && older->kind == IndexEntry::Kind::tombstone;
+      add({.kind = is_trimmed ? IndexEntry::Kind::tombstone : IndexEntry::Kind::none, .awaited = unknown_node});
+    } else if (older && older->kind == IndexEntry::Kind::own) {
       add(*older);
     } else if (strips == 0 && !possible_.covers(oid().index()) && older.value_or(IndexEntry{}) == IndexEntry{}) {
       ++next_;  // zeros at the end are not written: a survey would take their pages for used
@@ -66,6 +69,7 @@ ActingSet IndexRebuild::next_step() {
 
 ActingSet IndexRebuild::begin_listing() {
   listed_.clear();
+  in_place_.clear();
   older_begin_ = UINT64_MAX;
   probing_ = possible_.next(next_).transform([&](std::uint32_t object) { return object >= end_; }).value_or(true);
   listed_end_ = probing_ ? end_ : std::min(end_, next_ + entries_per_step);
@@ -125,10 +129,28 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
   absent.ruined = absent.declared_lost =
       absent.incomplete && reply.cause == peer::ObjectReply::Cause::drives_declared_lost;
   const std::uint64_t created = context_.state.find(context_.vid)->created_index;
-  for (const peer::Listed& object : listing->objects)
-    if (object.strip <= peer::max_strips && (object.version == Version{} || object.version.log_index() >= created))
-      listed_[object.oid].push_back({from, object.strip});
+  for (const peer::Listed& object : listing->objects) {
+    if (object.strip > peer::max_strips || (object.version != Version{} && object.version.log_index() < created))
+      continue;
+    listed_[object.oid].push_back({from, object.strip});
+    if (!is_leftover(from, object.oid, object.version)) in_place_.insert(object.oid);
+  }
   return true;
+}
+
+// The copy is from before the last clean period, and its node was no replica then.
+bool IndexRebuild::is_leftover(NodeId node, Oid object, Version version) const {
+  const Period clean = periods_of(context_.state, context_.placement, object, context_.data_redundancy.size()).front();
+  return version != Version{} && version.log_index() < clean.log_index && !member_set::contains(clean.acting, node);
+}
+
+// Only the lost entry knew of an earlier loss, and peering would take the object for one that was never written.
+bool IndexRebuild::forgets_loss(const std::optional<IndexEntry>& older) const {
+  const cluster::LossRecord* record = context_.recorder.record();
+  if (!record || !record->ranges.all().covers(oid().index()) || in_place_.contains(oid())) return false;
+  if (older && (older->doubted || older->kind == IndexEntry::Kind::lost)) return false;
+  const Verdict verdict = judge(question_of_lists());
+  return verdict.outcome == Verdict::Outcome::decided && !verdict.doubted;
 }
 
 bool IndexRebuild::needs_strip_maps() const {
@@ -168,8 +190,8 @@ void IndexRebuild::add_own(const std::optional<IndexEntry>& older) {
   add({IndexEntry::Kind::own, older && older->kind == IndexEntry::Kind::tombstone ? 0 : shared_pieces()});
 }
 
-// As peering would judge the replies that the lists stand for.
-void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has_strips) {
+// With the replies that the lists stand for, if no node has the object.
+Question IndexRebuild::question_of_lists() const {
   Question question;
   question.redundancy = context_.data_redundancy;
   question.periods = periods_of(context_.state, context_.placement, oid(), question.redundancy.size());
@@ -181,6 +203,12 @@ void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has
     if (std::ranges::any_of(question.periods, [&](const Period& p) { return member_set::contains(p.acting, node); }))
       // A list speaks for the whole VDI, but this object's range may have been clean since the node's loss.
       question.answers.push_back(answer.is_blind(question.periods.front()) ? answer : Answer{node, {}});
+  return question;
+}
+
+// As peering would judge it.
+void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has_strips) {
+  const Question question = question_of_lists();
   const Verdict verdict = judge(question);
   const bool decided = verdict.outcome == Verdict::Outcome::decided || SD_BUG(lost_is_unwritten);
   const bool given_up = !decided && verdict.outcome == Verdict::Outcome::given_up;
@@ -202,10 +230,6 @@ void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has
         without_missing_drives(context_.state, question, awaited_for_winner(question, {})).always;
     entry.awaited = awaited.empty() || entry.awaited != no_node ? unknown_node : awaited.front();
   }
-  // Only this index may have known of an earlier loss.
-  if (const cluster::LossRecord* record = context_.recorder.record();
-      record && !older && entry.awaited == no_node && record->ranges.all().covers(oid().index()))
-    entry.awaited = unknown_node;
   add(entry);
 }
 

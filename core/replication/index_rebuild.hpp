@@ -2,6 +2,7 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,9 @@ class IndexRebuild {
   std::uint32_t shared_pieces() const;
   bool needs_strip_maps() const;
   std::optional<IndexEntry> older_entry() const;
+  bool is_leftover(NodeId node, Oid object, Version version) const;
+  bool forgets_loss(const std::optional<IndexEntry>& older) const;
+  Question question_of_lists() const;
   void add_own(const std::optional<IndexEntry>& older);
   void add_unlisted(const std::optional<IndexEntry>& older, bool has_strips);
   void add(IndexEntry entry);
@@ -50,6 +54,7 @@ class IndexRebuild {
   std::string older_entries_;      // empty: they cannot be read
   cluster::LossRanges losses_;
   std::map<Oid, std::vector<peer::StripAt>> listed_;
+  std::set<Oid> in_place_;             // of those, the ones with a copy that is no leftover
   std::map<NodeId, Answer> unlisted_;  // what each node would reply about an object that it has not listed
   bool mapping_ = false;               // the step asks for the blocks of the strips of `next_`
   std::uint32_t present_ = 0;          // the pieces in which they have some

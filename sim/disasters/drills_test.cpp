@@ -322,6 +322,22 @@ TEST(LostIndex, ErasureCodedZerosStillHideTheSnapshot) {
   });
 }
 
+TEST(LostIndex, ACopyFromBeforeTheFirstLossHidesNoneAfterTheSecond) {
+  Drill drill({.nodes = 7, .objects = 128});
+  drill.write({0});
+  const Nodes first = drill.index_holders();
+  drill.kill(first);
+  drill.declare(first);
+  drill.rest();
+  const Nodes second = drill.index_holders();
+  drill.kill(second);
+  drill.start({first[0]});
+  drill.declare(second);
+  drill.rest();
+  drill.expect_wrong(0);
+  EXPECT_EQ(drill.result(), "");
+}
+
 TEST(LostIndex, ASecondLossDoesNotEndTheRecordOfTheFirst) {
   Drill drill({.nodes = 7, .copies = 1});
   drill.write({0});
