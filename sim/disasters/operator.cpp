@@ -37,9 +37,11 @@ bool Operator::act() {
       machines_[machine->standing().id] = machine->id();
     }
   std::vector<client::Remedy> remedies;
-  for (const client::Finding& finding : findings())
+  for (const client::Finding& finding : findings()) {
+    if (finding.text.contains("`dog node undrain`") && undrain()) return true;
     for (const client::Remedy& remedy : finding.remedies)
       if (std::ranges::count(remedies, remedy) == 0) remedies.push_back(remedy);
+  }
   for (std::size_t i = remedies.size(); i > 1; --i) std::swap(remedies[i - 1], remedies[stage_.below(i)]);
   if (!gives_up_early)
     std::ranges::stable_partition(remedies, [](const client::Remedy& each) { return !each.gives_up_data(); });
@@ -47,6 +49,14 @@ bool Operator::act() {
   return (machines_first && look_after_machines()) ||
          std::ranges::any_of(remedies, [this](const client::Remedy& each) { return apply(each); }) ||
          look_after_machines();
+}
+
+// A node that was taken for dead has returned.
+bool Operator::undrain() {
+  const auto& members = stage_.main().state().members;
+  const auto at =
+      std::ranges::find_if(members, [](const auto& each) { return each.second.up && each.second.draining; });
+  return at != members.end() && order("dog node undrain", client::NodeDrain{at->first, false});
 }
 
 bool Operator::look_after_machines() {

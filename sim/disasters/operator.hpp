@@ -24,6 +24,7 @@ class Operator {
 
  private:
   [[nodiscard]] NodeMachine* machine_of(NodeId id);
+  bool undrain();
   bool look_after_machines();
   bool apply(const client::Remedy& remedy);
   bool add_drive(NodeMachine& machine);
