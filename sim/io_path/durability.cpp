@@ -132,6 +132,10 @@ void DurabilityChecker::on_sent(const Host& from, const Packet& packet) {
       objects_[oid].held.reset();
     return;
   }
+  if (request->op == ObjectOp::flush)
+    for (Write& write : volatile_)
+      if (write.oid.vid() == request->vid && write.generation < request->generation)
+        write.displaced = write.displaced || !is_acting(state, *state.find(request->vid), write.oid, write.member);
   const Version settled = request->op == ObjectOp::settle ? request->version : request->settled;
   if (settled != Version{} && !request->drop)
     expect_durable(state, "a commit", [&](const Write& write) {
@@ -292,12 +296,9 @@ void DurabilityChecker::on_stopped(const Host& at, bool) {
 
 void DurabilityChecker::on_committed(const cluster::CommandBody& command) {
   const auto* join = command.get_if<cluster::Join>();
-  const bool is_new_epoch = !state_.epochs.empty() && state_.epochs.back().log_index == state_.applied;
   for (Write& write : volatile_) {
     write.member_returned = write.member_returned || (write.member_stopped && join && join->member.id == write.member);
     write.member_left = write.member_left || has_left(state_, write.member);
-    if (const cluster::Vdi* vdi = state_.find(write.oid.vid()); vdi && is_new_epoch)
-      write.displaced = write.displaced || !is_acting(state_, *vdi, write.oid, write.member);
     if (write.acknowledged == 0 && write.generation != state_.generation(write.oid.vid())) doubt(write);
   }
 }

@@ -65,7 +65,7 @@ class DurabilityChecker final : public Observer {
     bool member_left = false;  // it has stopped, or was removed, sidelined or drained
     Change* change = nullptr;
     bool member_returned = false;
-    // Another node has had the member's place in some epoch since, so a flush may have skipped it.
+    // A flush has been sent while another node had the member's place, so it may have skipped the member.
     bool displaced = false;
   };
   // Of one erasure-coded write.
