@@ -101,6 +101,7 @@
   X(stale_exports, "a node says which disks there are as it last heard, and not as it is")                            \
   X(adopt_unwritten, "a decision is not written down although a member that is not made equal lacks it")              \
   X(keep_orphans, "an object begins although members hold one of its name that no index names")                       \
+  X(forget_absent_orphan, "an entry is set although an absent replica may hold an object that no index names")        \
   X(await_dropped_commit, "an object waits for a version that one strip has committed and a later peering dropped")   \
   X(decision_unsynced, "a second power loss undoes a decision that was made without an absent replica")               \
   X(alarm_forgets_trimmed, "an owner that reloads its VDI after lost writes forgets which objects are empty")         \

@@ -37,6 +37,16 @@ bool has_absent_replica(const replication::Context& context, std::uint32_t index
   });
 }
 
+// No replica of the index has kept running since some epoch of the history.
+bool may_have_lost_entry(const replication::Context& context, std::uint32_t index) {
+  const Oid oid = Oid::index_object(context.vid, index / limits::index_entries_per_object);
+  return std::ranges::any_of(context.history(), [&](const cluster::Placement::Period& period) {
+    return std::ranges::none_of(period.acting(oid, context.other_redundancy.size()), [&](NodeId member) {
+      return context.takes_writes(member) && context.state.is_up(member, period.incarnation(member));
+    });
+  });
+}
+
 bool is_large(Pieces pieces) { return static_cast<std::uint32_t>(std::popcount(pieces)) > parts_at_once; }
 
 // Of a piece, which begins with this block: without blocks that the disk has written itself, and without blocks of
@@ -63,6 +73,10 @@ std::vector<Run> runs_to_copy(std::span<const std::byte> piece, std::size_t firs
 CopyUps::Copy* CopyUps::find(std::uint32_t index, Stage stage) {
   const auto at = copies_.find(index);
   return at != copies_.end() && at->second.stage == stage ? &at->second : nullptr;
+}
+
+bool CopyUps::may_have_leftover(std::uint32_t index) const {
+  return has_absent_replica(context_, index) && may_have_lost_entry(context_, index) && !SD_BUG(forget_absent_orphan);
 }
 
 void CopyUps::want(std::uint32_t index, const Known& known, Pieces pieces, Pieces zeros) {

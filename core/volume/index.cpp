@@ -222,10 +222,14 @@ void Index::clear(std::uint32_t index) {
     cleared(index);
 }
 
-// Nobody holds an object of that name any more.
+// No running node holds an object of that name any more.
 void Index::cleared(std::uint32_t index) {
   if (const auto drop = dropping_.extract(index); !drop.empty()) return end_drop(index, drop.mapped(), Status::ok);
-  if (!copies_.on_cleared(index)) set_entry(index);
+  if (copies_.on_cleared(index)) return;
+  if (copies_.may_have_leftover(index))
+    copies_.want(index, {}, 0, 0);
+  else
+    set_entry(index);
 }
 
 // A guest's operation that has only waited behind a background copy may need no space itself.

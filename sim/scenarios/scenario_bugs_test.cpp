@@ -446,6 +446,40 @@ TEST(PlantedBugs, AnObjectThatNoIndexNamedComesBackWithTheNextEntry) {
   });
 }
 
+// Likewise, but the only node with the leftover is away while the next entry is set.
+TEST(PlantedBugs, ALeftoverOnAnAbsentNodeComesBackWithTheNextEntry) {
+  expect_caught(SimBug::forget_absent_orphan, [] {
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+      Scenario s({.nodes = 3, .copies = 2, .seed = seed});
+      s.machine(0).order(cluster::SwitchRecovery{false});
+      s.machine(0).order(cluster::SetGrace{600'000});
+      EXPECT_EQ(s.order(client::SetMinCopies{"", 2}), "");  // the second write waits behind its entry
+      std::uint32_t away = 0, index = 0;
+      while (s.holds_index(away)) ++away;
+      while (!s.holds(away, index)) ++index;
+      const std::uint32_t one = (away + 1) % 3, other = (away + 2) % 3;
+      const auto lose_power_and_read = [&](const Scenario::Nodes& back) {
+        s.power_off_all();
+        for (const std::uint32_t node : back) s.delay_syncs(node, false);
+        s.start(back);
+        EXPECT_TRUE(s.until([&] { return s.serving() == back.size(); }));
+        s.reconnect(one);
+        s.read(one, index * Scenario::object, 256);
+      };
+      EXPECT_EQ(s.read(one, 0, 8), Answer::ok);
+      for (const std::uint32_t node : {one, other}) s.delay_syncs(node, true);
+      s.ask(OpClass::write, one, index * Scenario::object, 8);
+      s.run(milliseconds(300));
+      lose_power_and_read({one, other});
+      s.ask(OpClass::write, one, index * Scenario::object + 64, 8);
+      s.run(seconds(10));
+      lose_power_and_read({0, 1, 2});
+      if (!s.trouble().empty()) return s.trouble();
+    }
+    return std::string();
+  });
+}
+
 // The disk says ok to the writes of an object and its metadata and carries none out; then the node forgets what it knew
 // of the object, and reads it again: whole, every checksum right, and old.
 TEST(PlantedBugs, AReadOfACopyThatItsDiskLetGrowOld) {
