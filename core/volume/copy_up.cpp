@@ -333,6 +333,7 @@ void CopyUps::on_unreadable(std::uint32_t index, Copy& copy, std::uint32_t offse
 void CopyUps::on_read(std::uint32_t index, std::uint32_t offset, Status status, const Payload& payload) {
   Copy* copy = find(index, Stage::copying);
   if (!copy) return;
+  if (host_.is_in_doubt(index)) status = Status::stale;  // since the copy began
   if (status == Status::damaged && context_.state.level >= lost_entries_level) {
     on_unreadable(index, *copy, offset);
     return go_on(index, *copy);

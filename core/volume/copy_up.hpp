@@ -48,7 +48,8 @@ class CopyUps {
     virtual void look(std::uint32_t index) = 0;                        // -> on_looked
     virtual void flush(std::uint32_t index) = 0;                       // -> on_flushed
     virtual void enter(std::uint32_t index, const Known& object) = 0;  // -> on_entered
-    // What waited for the object fails.
+    [[nodiscard]] virtual bool is_in_doubt(std::uint32_t index) const = 0;
+    // What waited for the object fails; with `stale`, it starts again.
     virtual void fail(std::uint32_t index, Status status) = 0;
 
    protected:

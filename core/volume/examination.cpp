@@ -146,7 +146,7 @@ bool Examination::resolve_entry(const IndexEntry& entry) {
     return amend({task_.returned->kind, 0, is_doubted, entry.awaited});
   }
   if (is_known && task_.returned->kind != IndexEntry::Kind::own) return amend(*task_.returned);
-  if (is_known || (entry.awaited != no_node && !task_.holders.empty())) {
+  if (is_known || (entry.awaited != no_node && task_.may_fill && !task_.holders.empty())) {
     result_.changed = true;
     admit(replication::Op::Kind::create, Step::changing);
     return true;
@@ -183,7 +183,7 @@ BlockRun Examination::next_to_zero(const Blocks& blocks) const {
 
 bool Examination::assume_unwritten() {
   const Blocks unreadable = note_.unreadable & note_.fillable;
-  if (unreadable.none() || remains_hash_ != 0 || note_.filled_from != 0) return false;
+  if (unreadable.none() || !task_.may_fill || remains_hash_ != 0 || note_.filled_from != 0) return false;
   const bool is_unnamed = note_.of_entry && task_.returned && task_.returned->kind < IndexEntry::Kind::lost;
   if (!is_unnamed && !is_awaited_back(parts_.context, note_)) return false;
   LossNote next = note_;
@@ -195,7 +195,7 @@ bool Examination::assume_unwritten() {
 // --- Filling
 
 bool Examination::fill() {
-  if (note_.fillable.none() || task_.holders.empty()) return false;
+  if (note_.fillable.none() || !task_.may_fill || task_.holders.empty()) return false;
   if (!std::exchange(gathered_, true)) {
     step_ = Step::gathering;
     reader_ = std::make_unique<RemainsReader>(parts_.context, serial_, oid(), note_, task_.holders);

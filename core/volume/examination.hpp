@@ -46,6 +46,7 @@ class Examination {
     bool reads_all = false;                 // the object is a suspect
     bool reads_damaged = false;             // all blocks that are marked as damaged; otherwise only a few
     bool acknowledges = false;
+    bool may_fill = true;  // false: the index could not be peered, so a later pass reads the holders' copies
   };
   struct Result {
     std::optional<ObjectLoss> loss;  // nothing: it is not known

@@ -126,13 +126,23 @@ Vid Index::source(std::uint32_t index) const {
   return object.owner == context_.vid ? object.base : object.owner;
 }
 
-bool Index::keeps_sharing(std::uint32_t index) const {
+bool Index::is_in_doubt(std::uint32_t index) const {
   if (context_.state.declared_at == 0 || !takes_blocks() || SD_BUG(copy_doubted_blocks)) return false;
   const cluster::Vdi& entry = *context_.state.find(context_.vid);
   const cluster::LossRecord* record = context_.recorder.record();
   return map_.object(index).doubted || (record && record->ranges.has_declared(index)) ||
          cluster::is_unassessed(context_.state, entry, ObjectRange::of(Oid::data(context_.vid, index))) ||
          cluster::inherited_doubt(context_.state, entry, index) != cluster::Doubt::none;
+}
+
+// An ancestor's unreadable blocks can become possibly older ones before this node has that record.
+bool Index::keeps_sharing(std::uint32_t index) const {
+  if (context_.state.declared_at == 0 || !takes_blocks() || SD_BUG(copy_doubted_blocks)) return false;
+  const auto has_lost_blocks = [&](const cluster::Vdi* each) {
+    return cluster::loss_of(context_.state, each->vid)->ranges.lost.covers(index);
+  };
+  const cluster::Vdi& entry = *context_.state.find(context_.vid);
+  return is_in_doubt(index) || std::ranges::any_of(cluster::entries_with_loss(context_.state, entry), has_lost_blocks);
 }
 
 // A hole would not hide the ancestor's data. With erasure coding, zeros would not either.
@@ -232,7 +242,8 @@ void Index::cleared(std::uint32_t index) {
     set_entry(index);
 }
 
-// A guest's operation that has only waited behind a background copy may need no space itself.
+// A guest's operation that has only waited behind a background copy may need no space itself. After `stale`, each
+// operation decides again whether it may have a copy.
 void Index::fail(std::uint32_t index, Status status) {
   const auto adopts = [&](std::uint64_t id) {
     const Op* op = context_.ops.find(id);
@@ -242,7 +253,8 @@ void Index::fail(std::uint32_t index, Status status) {
   const bool retries = status == Status::no_space && std::ranges::any_of(waiting, adopts);
   const CopyUps::Gaps gaps = status == Status::damaged && copies_.has(index) ? copies_.gaps(index) : CopyUps::Gaps{};
   for (const std::uint64_t id : waiting) {
-    if ((retries && !adopts(id)) || (gaps.unreadable.any() && can_go_around(*context_.ops.find(id), gaps)))
+    if (status == Status::stale || (retries && !adopts(id)) ||
+        (gaps.unreadable.any() && can_go_around(*context_.ops.find(id), gaps)))
       waiters_.admit(id);
     else
       context_.finish(id, status);

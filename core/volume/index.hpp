@@ -55,7 +55,9 @@ class Index final : private CopyUps::Host {
   IndexEntry entry(std::uint32_t index) const { return ObjectMap::entry_of(map_.object(index), context_.vid); }
   // The index names no object, but one was lost or may have been. A trim has to leave a trace there.
   bool may_have_lost(std::uint32_t index) const { return is_lost(index) || map_.object(index).awaited != no_node; }
-  // No piece of the object may be copied for a guest: that would hide a loss, or what a returning node can fill.
+  // No piece of the object may be copied: that would hide a loss, or what a returning node can fill.
+  bool is_in_doubt(std::uint32_t index) const override;
+  // None is copied for a guest: the object is in doubt, or may be at any time.
   bool keeps_sharing(std::uint32_t index) const;
   // Prepares a write or trim in missing pieces to do without a copy, if the object keeps sharing.
   void avoid_copy(replication::Op& op) const;

@@ -129,6 +129,45 @@ TEST(IndexEntries, ACopyThatCanReadNothingWritesNone) {
   EXPECT_GT(entries, 0u);
 }
 
+cluster::ObjectRanges first_object() {
+  cluster::ObjectRanges objects;
+  objects.add(0);
+  return objects;
+}
+
+// The unreadable blocks may become zeros that are possibly older, before this node has that record.
+TEST(SharedObjects, ThatAreLostAreNotCopiedForAGuest) {
+  SparseDisk disk(lost_entries_level);
+  disk.relabel("a", limits::object_size);  // it needs no footprint
+  const cluster::DiskId base = disk.snapshot("base");
+  disk.follow_snapshot();
+  disk.note_declared_loss(base, {.lost = first_object()});
+  EXPECT_EQ(disk.ask(IoRequest::Kind::zero, 0, limits::block_size), Status::ok);
+  EXPECT_EQ(disk.last_read_ancestor, 0u);
+}
+
+TEST(SharedObjects, ThatBecomeOlderDuringACopyStayShared) {
+  for (const auto& [kind, length, status] : {std::tuple(IoRequest::Kind::zero, limits::block_size, Status::ok),
+                                             std::tuple(IoRequest::Kind::adopt, 1u, Status::damaged)}) {
+    SparseDisk disk(lost_entries_level);
+    disk.relabel("a", limits::object_size);  // it needs no footprint
+    const cluster::DiskId base = disk.snapshot("base");
+    disk.follow_snapshot();
+    ASSERT_EQ(disk.ask(kind, 0, length), std::nullopt);
+    disk.note_declared_loss(base, {.older = first_object()});
+    bool completes_piece = false;
+    disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply&) {
+      if (request.op == peer::ObjectRequest::Op::write && !request.oid.is_data())
+        completes_piece = completes_piece || (ObjectMap::entries_of(request.payload, disk.vid())[0].missing & 1) == 0;
+      return true;
+    };
+    std::optional<Status> result;
+    for (std::size_t round = 0; round < 64 && !result; ++round) result = disk.answer_parent_reads();
+    EXPECT_EQ(result, status);
+    EXPECT_FALSE(completes_piece);
+  }
+}
+
 // A late copy may have given the snapshot in between its own object, so that the deleted one could free its data.
 TEST(SharedObjects, OfADeletedSnapshotAreReadThroughTheNextSnapshot) {
   for (Level level = first_level; level <= layers_level; ++level) {

@@ -142,7 +142,7 @@ void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
 
 // An unreadable block of an ancestor stays with it, and needs no such care.
 Status LayerRequests::objection_to_adopt(std::uint32_t index) const {
-  if (!index_.keeps_sharing(index)) return Status::ok;
+  if (!index_.is_in_doubt(index)) return Status::ok;
   const cluster::LossRecord* record = context_.recorder.record();
   const bool is_recorded =
       index_.entry(index).doubted || (record && record->ranges.has_declared(index)) ||

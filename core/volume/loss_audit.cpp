@@ -135,7 +135,7 @@ bool LossAudit::examine_next() {
     task.holders = pass_->remains->holders(oid.remains(), UINT64_MAX);
     for (const NodeId node : pass_->copies->holders(oid, context.state.declared_at))
       if (!member_set::contains(task.holders, node)) task.holders.push_back(node);
-    if (!pass_->index.is_peered) task.holders.clear();  // a later pass fills it
+    task.may_fill = pass_->index.is_peered;
   }
   ++pass_->next;
   ++last_serial_;

@@ -54,6 +54,17 @@ class SparseDisk {
     state_.vdis.at(vid_).name = name;
     state_.vdis.at(vid_).size = size;
   }
+  void note_declared_loss(cluster::DiskId entry, const cluster::LossRanges& ranges) {
+    state_.level = disasters_level;
+    state_.declared_at = 1;  // before the VDI, so nothing is unassessed
+    apply(cluster::NoteLoss{entry, ranges});
+  }
+  // Gives zeros to the reads that wait for the parent, and returns the status of a request that ends then.
+  std::optional<Status> answer_parent_reads() {
+    for (const AncestorRequest& asked : std::exchange(parent_reads_, {}))
+      volume_->on_ancestor(now_, asked.id, Status::ok, {pool_.zeros(asked.request.length)}, out_);
+    return take_reply();
+  }
   Vid vid() const { return vid_; }
   const cluster::State& state() const { return state_; }
   const Volume& volume() const { return *volume_; }
@@ -114,7 +125,7 @@ class SparseDisk {
   std::function<bool(const peer::ObjectRequest&, peer::ObjectReply&)> before_reply;
   std::function<Status()> parents_reply = [] { return Status::ok; };  // about a page of its index
   std::set<Oid> queried;                                              // data objects whose members were asked
-  bool is_parent_damaged = false;                                     // otherwise reads of it get no reply
+  bool is_parent_damaged = false;                                     // otherwise its reads wait
   std::optional<Vid> holder;  // of every object, according to the parent; by default the parent itself
   Vid last_read_ancestor = 0;
   std::size_t round_trips = 0;
@@ -144,6 +155,7 @@ class SparseDisk {
     if (asked.request.kind == IoRequest::Kind::read) last_read_ancestor = asked.request.vid;
     if (asked.request.kind == IoRequest::Kind::read && is_parent_damaged)
       return volume_->on_ancestor(now_, asked.id, Status::damaged, {}, out_);
+    if (asked.request.kind == IoRequest::Kind::read) parent_reads_.push_back(asked);
     if (asked.request.kind != IoRequest::Kind::owners) return;
     const std::vector objects(asked.request.length, ObjectMap::Object{holder.value_or(asked.request.vid)});
     volume_->on_ancestor(now_, asked.id, parents_reply(), {pool_.copy_of(ObjectMap::encode_answer(objects))}, out_);
@@ -190,6 +202,7 @@ class SparseDisk {
   std::optional<Volume> volume_;
   VolumeEffects out_;
   std::map<std::pair<NodeId, Oid>, Copy> stored_;
+  std::vector<AncestorRequest> parent_reads_;
   std::uint64_t number_ = 0;
   Payload last_payload_;
 };
