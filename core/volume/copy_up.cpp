@@ -75,8 +75,10 @@ CopyUps::Copy* CopyUps::find(std::uint32_t index, Stage stage) {
   return at != copies_.end() && at->second.stage == stage ? &at->second : nullptr;
 }
 
+// An interrupted `renew` leaves an empty object. A copy of it does no harm, but peering would wait for more strips.
 bool CopyUps::may_have_leftover(std::uint32_t index) const {
-  return has_absent_replica(context_, index) && may_have_lost_entry(context_, index) && !SD_BUG(forget_absent_orphan);
+  return has_absent_replica(context_, index) && (context_.code || may_have_lost_entry(context_, index)) &&
+         !SD_BUG(forget_absent_orphan);
 }
 
 void CopyUps::want(std::uint32_t index, const Known& known, Pieces pieces, Pieces zeros) {

@@ -63,7 +63,7 @@ class CopyUps {
   // will set to zero whole (`zeros`) need not be copied. Begun by start_some(), so that many who come together are
   // served together; and so that no object is forgotten while somebody handles it.
   void want(std::uint32_t index, const Known& known, Pieces pieces, Pieces zeros);
-  // A replica that no clearing reaches may hold the object, whose entry was lost with the power. want() outranks it.
+  // A replica that no clearing reaches may hold the object, although no entry names it. want() outranks that copy.
   [[nodiscard]] bool may_have_leftover(std::uint32_t index) const;
   // Directly after want(): the copy also makes these pieces present, and takes these single blocks. False if it has
   // already begun.
