@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)  # Debian 12, for which the packages are built, has 3.25
 project(sheepdog VERSION 0.4.0 LANGUAGES C CXX)
 
 # One rule for the whole tree: a folder is a library, NAME_test.cpp beside a source is its test. New files are picked up by themselves.

@@ -12,7 +12,7 @@ case ${1-} in
 esac
 {
   scripts/setup.sh --packaging
-  cmake --preset release -DSD_DPDK=ON
+  scripts/toolchain/configure-for-debian.sh -DSD_DPDK=ON
   cmake --build --preset release -j "${SD_JOBS:-$(nproc)}" --target documents sheepdog-csi
   rm -rf build/packages
   umask 022

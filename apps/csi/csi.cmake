@@ -25,6 +25,8 @@ add_dependencies(programs sheepdog-csi)
 sd_unity(sheepdog-csi 0)
 set_source_files_properties(${generated}/csi.pb.cc PROPERTIES COMPILE_OPTIONS -w)
 sd_optimise(sheepdog-csi O0)
+# Debian's Abseil includes <ciso646>, which has a #warning from GCC 15 on.
+target_compile_options(sheepdog-csi PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-cpp>)
 target_include_directories(sheepdog-csi SYSTEM PRIVATE ${generated})
 target_link_options(sheepdog-csi PRIVATE LINKER:--as-needed)
 target_link_libraries(sheepdog-csi PRIVATE child_process dog_arguments core_ec core_http runtime_map ${CSI_LIBRARIES} PkgConfig::BLKID)

@@ -12,12 +12,13 @@ commit=$(git -C "$SD_ROOT" rev-parse --quiet --verify "$1^{commit}" 2>/dev/null)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/sheepdog/releases
 programs=$cache/${commit:0:8}
 
-# Unoptimised, because the tests run the programs for less time than optimising them would take.
+# With Debian's compiler, as they were released. Unoptimised, because the tests run the programs for less time than
+# optimising them would take.
 build() {
   git -C "$SD_ROOT" archive "$commit" | tar -x && mkdir build programs || return 1
   [[ ! -d $SD_ROOT/build/boost ]] || ln -s "$SD_ROOT/build/boost" build/boost
-  cmake --preset release -DCMAKE_C_COMPILER=gcc -DCMAKE_CXX_COMPILER=g++ -DCMAKE_CXX_FLAGS=-w -DSD_DPDK=OFF \
-    -DCMAKE_CXX_FLAGS_RELWITHDEBINFO='-O0 -DNDEBUG' &&
+  cmake --preset release -DCMAKE_C_COMPILER=/usr/bin/cc -DCMAKE_CXX_COMPILER=/usr/bin/c++ -DCMAKE_CXX_FLAGS=-w \
+    -DSD_DPDK=OFF -DCMAKE_CXX_FLAGS_RELWITHDEBINFO='-O0 -DNDEBUG' &&
     CCACHE_DISABLE=1 cmake --build build/release -j "$SD_JOBS" --target sheep dog shepherd &&
     install --strip build/release/bin/{sheep,dog,shepherd} programs
 }

@@ -1,5 +1,5 @@
 # Installs the systemd unit and the udev rules of `dog vdi map`.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 3.25...4.4)
 include(${CMAKE_CURRENT_LIST_DIR}/install-common.cmake)
 
 unit_word(executable "${prefix}/bin/dog")

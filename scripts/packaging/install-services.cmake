@@ -1,6 +1,6 @@
 # Installs the systemd units and the configuration files. It runs at install time because the units contain the prefix,
 # which `cmake --install --prefix` can still change. Only the prefix /usr installs files outside itself.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 3.25...4.4)
 include(${CMAKE_CURRENT_LIST_DIR}/install-common.cmake)
 
 function(install_unit unit program configuration_file runtime description)

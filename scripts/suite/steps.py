@@ -14,8 +14,10 @@ CALIBRATION_COMMAND = ("printf '#include <regex>\\nbool f(const char* s) { retur
 
 
 def build(preset: str, targets: str, part: str = "") -> Step:
+    # The tests make packages of the release build.
+    configure = "scripts/toolchain/configure-for-debian.sh" if preset == "release" else f"cmake --preset {preset}"
     # TSan's programs, which the build runs to list their tests, fail with much address randomisation.
-    command = f"cmake --preset {preset} && setarch -R ninja -C build/{preset} -k 0 -j $SD_JOBS {targets}"
+    command = f"{configure} && setarch -R ninja -C build/{preset} -k 0 -j $SD_JOBS {targets}"
     return Step(f"build {preset}{part}", command, Load.ALL_CPUS, (f"build {preset}",) if part else ())
 
 

@@ -35,10 +35,12 @@ can_boot() {
 # add_programs PATH...: to /opt of the next initrd, with their libraries.
 add_programs() {
   local program
-  mkdir -p "$work"/initrd/{opt,sys,run,etc} || return 1
+  mkdir -p "$work"/initrd/{opt,lib,sys,run,etc} || return 1
   for program; do
     strip -o "$work/initrd/opt/${program##*/}" "$program" || return 1
-    ldd "$program" | grep -o '/[^ ]*' | xargs -r cp -L --parents -t "$work/initrd" || return 1
+    # All go to /lib, because the guest has no ld.so.conf.
+    ldd "$program" | awk '$3 ~ /^\// { print $3 }' | xargs -r cp -L -t "$work/initrd/lib" || return 1
+    ldd "$program" | awk '$1 ~ /^\// { print $1 }' | xargs -r cp -L --parents -t "$work/initrd" || return 1
   done
 }
 

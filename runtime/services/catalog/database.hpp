@@ -61,14 +61,14 @@ class Database {
   template <typename... Arguments>
   std::int64_t run(const char* sql, const Arguments&... arguments) {
     sqlite3_stmt* statement = prepare(sql);
-    int n = 0;
+    [[maybe_unused]] int n = 0;
     (bind(statement, ++n, arguments, false), ...);
     return finish(statement);
   }
   template <typename... Arguments>
   Query query(const char* sql, const Arguments&... arguments) {
     sqlite3_stmt* statement = prepare(sql);
-    int n = 0;
+    [[maybe_unused]] int n = 0;
     (bind(statement, ++n, arguments, true), ...);
     return Query(*this, statement);
   }
