@@ -8,8 +8,8 @@ def count(log: str, code: int) -> tuple[int, int]:
     """How many tests passed and failed. A step that reports no totals counts as one test."""
     totals = []
     for line in log.splitlines():
-        if m := re.match(r"\d+% tests passed, (\d+) tests? failed out of (\d+)", line):
-            totals.append((int(m[2]) - int(m[1]), int(m[1])))
+        if m := re.match(r"\d+% tests passed(?:, (\d+) tests? failed)? out of (\d+)", line):  # ctest
+            totals.append((int(m[2]) - int(m[1] or 0), int(m[1] or 0)))
         elif m := re.fullmatch(r"(\d+) passed, (\d+) failed", line):
             totals.append((int(m[1]), int(m[2])))
         elif m := re.match(r"(\d+) seeds in ", line) or re.match(r"\[  PASSED  \] (\d+) test", line):

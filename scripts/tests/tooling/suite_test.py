@@ -36,6 +36,7 @@ def test_every_step_runs_once_and_every_failure_is_reported(tmp_path, capsys):
 
 @pytest.mark.parametrize("log, code, expected", [
     ("90% tests passed, 1 tests failed out of 10", 8, (9, 1)),
+    ("100% tests passed out of 10", 0, (10, 0)),
     ("30 seeds in 1.0 s\n2 failures of safety: 3 4", 11, (28, 2)),
     ("=== 1 failed, 4 passed, 2 deselected, 1 error in 61.20s (0:01:01) ===", 1, (4, 2)),
     ("5 passed, 0 failed", 1, (5, 1))])
