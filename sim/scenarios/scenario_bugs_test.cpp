@@ -521,7 +521,7 @@ TEST(PlantedBugs, AFullMemberThatLacksItsCopies) {
     for (std::uint32_t who = 0; who < 3; ++who) {
       Scenario s({.nodes = 3, .copies = 3});
       EXPECT_TRUE(s.write_all(0, 6));
-      s.fill_disk(who);
+      s.fill_disk_to_reserve(who);  // a node without space for its log would be sidelined
       s.cut_power({who});
       s.run(seconds(1));
       s.start({who});
