@@ -58,7 +58,7 @@ void Device::update(Queue& queue, bool may_return) {
   } else {
     queue.ring.emplace(memory_, *rings, inflight_ ? inflight_->queue(queue.index) : InflightQueue(),
                        (features_ & feature::event_index) != 0);
-    requests_.unflushed().inherit(queue.ring->take_unflushed_mark());
+    requests_.unflushed().inherit(queue.ring->take_unflushed_mark(), backend_.write_position());
     // An earlier process may have died between a completion and its interrupt.
     if (!SD_BUG(vhost_lost_interrupt)) queue.interrupt();
   }

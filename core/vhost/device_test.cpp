@@ -14,8 +14,9 @@ using enum BlockStatus;
 
 struct Rig {
   explicit Rig(const FakeGuest::Options& options = {.queues = 2}) : guest(options) { connect(); }
-  void connect(bool running = true) {
+  void connect(bool running = true, std::uint64_t position = 0) {
     node = std::make_unique<FakeNode>(guest, disk, pool);
+    node->position = position;
     node->device.set_running(running);
     guest.start(node->link);
     node->run();
@@ -170,7 +171,7 @@ TEST(VhostDevice, TheNextProcessKnowsOfUnflushedWrites) {
   });
 }
 
-std::uint64_t position_after_migration(Status flush, std::uint64_t position = 40) {
+std::uint64_t position_after_migration(Status flush, std::uint64_t position = 40, std::uint64_t at_target = 0) {
   Rig r;
   write_at_position(r, position);
   r.guest.begin_logging(r.node->link);
@@ -180,7 +181,7 @@ std::uint64_t position_after_migration(Status flush, std::uint64_t position = 40
   r.node->run();
   while (!r.node->submitted.empty()) r.node->complete(0, flush);
   EXPECT_TRUE(r.guest.stopped(r.node->link) && r.guest.switch_over());
-  r.connect();
+  r.connect(true, at_target);
   return position_of(r);
 }
 
@@ -210,6 +211,13 @@ TEST(VhostDevice, AMigrationWhoseFlushFailsKeepsThePosition) {
   for (const std::uint64_t position : std::initializer_list<std::uint64_t>{1, 40, 65536, 0x12345678, highest})
     EXPECT_EQ(position_after_migration(Status::unavailable, position), position);
   EXPECT_EQ(position_after_migration(Status::unavailable, (1ull << 40) + 5), highest);
+}
+
+// The guest's next writes fall into that term, so it must learn of its loss.
+TEST(VhostDevice, AMigrationToTheKeeperOfAnEarlierTermTakesItsPosition) {
+  EXPECT_EQ(position_after_migration(Status::unavailable, 40, 30), 30u);
+  EXPECT_EQ(position_after_migration(Status::unavailable, 40, 50), 40u);
+  EXPECT_EQ(position_after_migration(Status::ok, 40, 30), 0u);
 }
 
 TEST(VhostDevice, SleepsWhileAStopWaitsForAReplay) {

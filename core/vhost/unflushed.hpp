@@ -1,6 +1,7 @@
 // Whether a guest has unflushed writes, and from which position they date (IoRequest::writes_since). The in-flight
 // record keeps that for the next process, which fails the guest's requests if those writes were lost.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -26,9 +27,10 @@ class Unflushed {
     ++changes_;
     if (position_ == 0) set(current_position());
   }
-  // Of writes that another node has acknowledged and could not flush; 0: none.
-  void inherit(std::uint64_t position) {
-    if (position_ == 0) set(position);
+  // Of writes that another node has acknowledged and could not flush; 0: none. The position `here` is earlier if this
+  // node is the keeper of an older term, into which the next writes fall.
+  void inherit(std::uint64_t position, std::uint64_t here) {
+    if (position_ == 0) set(here != 0 ? std::min(position, here) : position);
   }
   Mark mark(bool changes_in_flight) const { return changes_in_flight ? Mark() : changes_; }
   void on_flushed(Mark mark) {
