@@ -521,6 +521,8 @@ void Guest::take(nbd::ClientEffects& effects) {
   if (ready && vm_.standing == Vm::Standing::fenced && vm_.fenced_at < stream_)
     world_.fail(Violation::Class::safety, name_ + " was replaced, and has attached " + export_name_ + " again");
   if (ready && session_.position == 0) begin_session(effects.ready->position);
+  // Its next writes may fall into an earlier term, which this node is still keeping.
+  if (ready && effects.ready->position != 0) session_.position = std::min(session_.position, effects.ready->position);
   effects.clear();
   if (ended) return drop(reason.c_str());
   work();

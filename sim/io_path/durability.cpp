@@ -49,7 +49,8 @@ bool DurabilityChecker::is_current(const cluster::State& state, Vid vid) {
   return true;
 }
 
-void DurabilityChecker::on_submitted(const Host&, std::uint64_t ticket, const IoRequest& request) {
+void DurabilityChecker::on_submitted(const Host& at, std::uint64_t ticket, const IoRequest& request) {
+  abandoned_below_[at.id] = std::min(abandoned_below_[at.id], at.gateway->next_origin());
   requests_[last_ticket_ = ticket] = {request.kind, request.vid, request.offset, request.offset + request.length};
   constexpr std::uint64_t size = limits::piece_size, pieces = limits::object_size / size;
   if (request.kind != IoRequest::Kind::zero) return;
@@ -288,6 +289,7 @@ void DurabilityChecker::on_index_found(NodeId member, const peer::ObjectRequest&
 }
 
 void DurabilityChecker::on_stopped(const Host& at, bool) {
+  abandoned_below_[at.id] = UINT64_MAX;  // until its next request
   for (Write& write : volatile_) {
     if (write.member == at.id || write.acknowledged == 0) doubt(write);
     if (write.member == at.id) write.member_left = write.member_stopped = true;
