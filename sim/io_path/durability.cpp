@@ -265,8 +265,10 @@ void DurabilityChecker::on_replied(const Host& at, const Arrival& arrival, const
                          (earlier || (write.acknowledged != 0 && write.acknowledged < arrival.number));
     const bool decided = peers && write.oid == request.oid &&
                          ((here && (write.acknowledged == 0 || reply.incomplete)) || (write.member_left && earlier));
+    // A drop ends with a flush, so each write of an earlier round is then durable or gone.
+    const bool dropped = request.drop && write.version.generation < request.previous.generation;
     const bool replaced = here && write.oid == request.oid && (request.op == ObjectOp::exclude || request.drop) &&
-                          write.version <= request.version;
+                          (write.version <= request.version || dropped);
     if (write.acknowledged == 0 && (flushed || decided)) doubt(write);
     return note_synced(write, flushed) || decided || replaced;
   });
