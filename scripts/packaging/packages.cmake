@@ -36,7 +36,7 @@ sheepsim tests the code of this Sheepdog release under simulated crashes,
 network partitions and drive failures. A cluster does not need it.")
 set(scripts ${CMAKE_SOURCE_DIR}/scripts/packaging)
 set(CPACK_DEBIAN_NODE_PACKAGE_CONTROL_EXTRA ${scripts}/postinst ${scripts}/prerm ${scripts}/postrm ${scripts}/conffiles)
-set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+set(CPACK_DEBIAN_NODE_PACKAGE_CONTROL_STRICT_PERMISSION ON)  # not for all: it makes a file of triggers executable
 include(${scripts}/proxmox/package.cmake)
 include(${CMAKE_SOURCE_DIR}/apps/csi/csi.cmake)
 include(CPack)
