@@ -103,6 +103,7 @@
   X(keep_orphans, "an object begins although members hold one of its name that no index names")                       \
   X(forget_absent_orphan, "an entry is set although an absent replica may hold an object that no index names")        \
   X(await_dropped_commit, "an object waits for a version that one strip has committed and a later peering dropped")   \
+  X(snapshot_decision_unsynced, "a power loss brings an absent replica's write into a snapshot that was read")        \
   X(decision_unsynced, "a second power loss undoes a decision that was made without an absent replica")               \
   X(alarm_forgets_trimmed, "an owner that reloads its VDI after lost writes forgets which objects are empty")         \
   X(marker_of_nothing_stays, "a replica stays excluded from an object whose only write was lost")                     \

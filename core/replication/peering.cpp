@@ -539,7 +539,7 @@ Next Peering::establish() {
     return answer.reply.incomplete && answer.reply.blind_through != 0;
   };
   if (context_.state.level >= disasters_level && std::ranges::any_of(answers_, misses_drive)) final_ = false;
-  if (final_ || skipped || SD_BUG(skip_peering) || SD_BUG(skip_establish)) return conclude();
+  if (final_ || skipped || SD_BUG(skip_peering) || SD_BUG(skip_establish)) return conclude(false);
   SD_SOMETIMES(true, establishes);
   SD_SOMETIMES(nothing, establishes_nothing);
   SD_SOMETIMES(!object_.doubts.established.empty(), establishes_twice);
@@ -555,9 +555,14 @@ Version Peering::established_version() const {
   return {Version::generation_of(context_.generation, object_.round), winner_.sequence + 1};
 }
 
-static bool would_wait(Question question) {
-  question.patience_over = false;
-  return judge(question).outcome == Verdict::Outcome::waits_for_members;
+// A power loss can undo a decision that is not durable, and so bring back the write of an absent replica. No read may
+// precede that if the object is a snapshot's, or if the write may have been acknowledged.
+bool Peering::needs_durable_decision() const {
+  if (context_.state.find(context_.vid)->frozen != 0 && !SD_BUG(snapshot_decision_unsynced)) return true;
+  if (!context_.gives_up_unflushed() || SD_BUG(decision_unsynced)) return false;
+  Question patient = question();
+  patient.patience_over = false;
+  return judge(patient).outcome == Verdict::Outcome::waits_for_members;
 }
 
 // Changes the version and nothing else. Where nothing was found it makes an empty object, or a new index.
@@ -566,8 +571,6 @@ Request Peering::establishing_write(NodeId member) const {
   request.version = established_version();
   request.previous = winner_;
   request.damaged = is_lost_ && !is_note_new_;
-  // Or the next power loss could bring back an absent replica's write, after guests have read that it is gone.
-  request.fua = context_.gives_up_unflushed() && would_wait(question()) && !SD_BUG(decision_unsynced);
   if (is_note_new_) request.note = note_.encode();
   request.payload = contents_;
   request.length = static_cast<std::uint32_t>(total_size(contents_));
@@ -583,6 +586,8 @@ Next Peering::on_establish_reply(Op& op, NodeId from, const Reply& reply) {
   add_sorted(context_.dirty, from);
   take(op.waiting_for, from);
   if (!op.waiting_for.empty()) return {};
+  // Asked only now: the VDI may have been frozen, and the snapshot's flush sent, while the write was in flight.
+  const bool needs_flush = needs_durable_decision();
   // The answers named the winner by its old version; from here on it has this one.
   const Version written = established_version();
   for (Answer& answer : answers_) {
@@ -593,7 +598,7 @@ Next Peering::on_establish_reply(Op& op, NodeId from, const Reply& reply) {
       answer.reply.version = written;
   }
   winner_ = written;
-  return conclude();
+  return conclude(needs_flush);
 }
 
 }  // namespace sd::replication

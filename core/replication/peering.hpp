@@ -138,6 +138,7 @@ class Peering {
   Next establish();
   peer::ObjectRequest establishing_write(NodeId member) const;
   Version established_version() const;
+  bool needs_durable_decision() const;
   bool client_waits() const;
   bool holds_winner(NodeId member) const;
   Next on_no_space();
@@ -147,7 +148,7 @@ class Peering {
   peer::ObjectRequest exclusion_request(NodeId member) const;
   Next on_exclusion_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
   void find_surplus();
-  Next conclude();
+  Next conclude(bool needs_flush);
   Next flush(Stage stage);
   peer::ObjectRequest flush_request() const;
   Next on_flush_reply(Op& op, NodeId from, const peer::ObjectReply& reply);

@@ -134,9 +134,9 @@ void Peering::find_surplus() {
 }
 
 // The acting replicas hold the winner. The flush that ends the recovery scan may be over, so a late copy needs its own.
-Next Peering::conclude() {
+Next Peering::conclude(bool needs_flush) {
   const bool was_short = without_room_.empty() && context_.shortfall.contains(object_.oid);
-  if (!was_short && surplus_.empty()) return {Next::Kind::ready};
+  if (!needs_flush && !was_short && surplus_.empty()) return {Next::Kind::ready};
   return flush(Stage::flushing);
 }
 
@@ -156,7 +156,7 @@ Next Peering::on_flush_reply(Op& op, NodeId from, const Reply& reply) {
   take(op.waiting_for, from);
   if (!op.waiting_for.empty()) return {};
   if (stage_ == Stage::securing) return kept_back_ != 0 ? pull_kept_back() : exclude();
-  context_.shortfall.set(context_.now, object_.oid, {});
+  if (without_room_.empty()) context_.shortfall.set(context_.now, object_.oid, {});
   // No reply is awaited: a replica that still needs the space reports its copy again.
   for (const auto& [member, version] : surplus_) {
     SD_SOMETIMES(true, surplus_released);

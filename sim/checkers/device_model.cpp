@@ -72,6 +72,7 @@ void DeviceModel::end_cut(const DeviceModel& origin, std::uint32_t volume) {
   for (OpId id = 1; id < ops_.size(); ++id) fence(id);
   volumes_.emplace_back(static_cast<OpId>(ops_.size()), volume);
   end(begin(Kind::flush, 0, 0, false));
+  is_unchanged_cut_ = true;
 }
 
 SectorHistory& DeviceModel::history(std::uint64_t sector, std::map<std::uint64_t, SectorHistory>::iterator& hint) {
@@ -87,6 +88,7 @@ OpId DeviceModel::begin(Kind kind, std::uint64_t first, std::uint32_t count, boo
   const OpId id = static_cast<OpId>(ops_.size());
   ops_.push_back({kind, State::open, fua, count, first, ++tick_, client, 0, 0, zero_blocks});
   if (kind == Kind::write || kind == Kind::zeros) {
+    is_unchanged_cut_ = false;
     auto hint = sectors_.lower_bound(first);
     for (std::uint32_t i = 0; i < count; ++i)
       history(first + i, hint).begin_write(id, ops_.back().zeroes(first + i), tick_, client, writes_may_repeat_);
@@ -343,6 +345,7 @@ void DeviceModel::fence_sectors(const Op& op, OpId id) {
 }
 
 void DeviceModel::lose_power(bool all) {
+  if (is_unchanged_cut_) return;
   power_tick_ = ++tick_;
   ++losses_;
   for (auto& [number, sector] : sectors_) sector.lose_power(power_tick_, flushed_before_, all, clients_);

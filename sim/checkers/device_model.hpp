@@ -153,6 +153,7 @@ class DeviceModel {
   Tick power_tick_ = 0;
   std::uint32_t losses_ = 0;  // of power
   Tick flushed_before_ = 0;
+  bool is_unchanged_cut_ = false;  // a snapshot, or a clone without writes: no power loss may change what it reads as
   std::uint64_t checked_ = 0, retired_inconclusive_ = 0;
   std::optional<Violation> violation_;
 };

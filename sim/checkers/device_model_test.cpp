@@ -544,5 +544,18 @@ TEST(DeviceModel, NeverAccusesACorrectDevice) {
   }
 }
 
+TEST(DeviceModel, ASnapshotThatWasReadDoesNotGainAnOpenWriteAtAPowerLoss) {
+  for (const bool gains : {false, true}) {
+    Disk origin;
+    const OpId flushed = origin.written(true), open = origin.write();
+    Disk snapshot{*origin.model.begin_cut()};
+    snapshot.model.end_cut(origin.model, 2);
+    snapshot.reads(flushed);
+    snapshot.model.power_lost();
+    snapshot.reads(gains ? open : flushed);
+    EXPECT_EQ(snapshot.ok(), !gains);
+  }
+}
+
 }  // namespace device_model_test
 }  // namespace sd::sim

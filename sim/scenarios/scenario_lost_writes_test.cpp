@@ -353,5 +353,35 @@ TEST(ASecondPowerLoss, BringsBackNoWriteThatWasSeenToBeGone) {
   });
 }
 
+// Only node 0 has the second writes. The snapshot is taken and read without that node.
+TEST(APowerLoss, ChangesNoSnapshotThatWasRead) {
+  expect_only_with_bug(SimBug::snapshot_decision_unsynced, [] {
+    std::string trouble;
+    for (std::uint64_t seed = 1; seed <= 12 && trouble.empty(); ++seed) {
+      Scenario s({.copies = 2, .vdis = 2, .seed = seed});
+      EXPECT_TRUE(s.write_all(0, 3));
+      EXPECT_EQ(s.flush(0), Answer::ok);
+      s.machine(1).order(cluster::SwitchRecovery{false});
+      s.run(milliseconds(50));
+      s.partition({0}, {1, 2});
+      for (std::uint64_t i = 0; i < 3; ++i) s.ask(OpClass::fua, 0, i * Scenario::object, 8);
+      s.run(milliseconds(50));
+      s.kill({0});
+      s.heal_network();
+      s.run(seconds(5));
+      EXPECT_EQ(s.snapshot_disk(0, "t", 1, 1), "");
+      EXPECT_TRUE(s.read_all(1, 1));
+      s.power_off_all();
+      s.start({0, 1, 2});
+      EXPECT_TRUE(s.until([&] { return s.serving() == 3; }));
+      s.reconnect(1, 1);
+      s.read_all(1, 1);  // the device model judges it
+      s.machine(1).order(cluster::SwitchRecovery{true});
+      trouble = s.settle();
+    }
+    return trouble;
+  });
+}
+
 }  // namespace scenario_lost_writes_test
 }  // namespace sd::sim
