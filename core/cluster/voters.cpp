@@ -139,6 +139,20 @@ std::optional<VoterChange> best_change(std::span<const VoterCandidate> members, 
   return {};
 }
 
+// The promotion that is due if the voters are a majority only until some of them stop.
+std::optional<VoterChange> promotion_before_stop(std::span<const VoterCandidate> members,
+                                                 std::span<const PoolStake> pools) {
+  std::size_t voters = 0, live = 0, stopping = 0;
+  for (const VoterCandidate& m : members) {
+    voters += m.voter ? 1 : 0;
+    live += m.voter && m.up ? 1 : 0;
+    stopping += m.voter && m.stopping ? 1 : 0;
+  }
+  if (live > voters / 2 || live + stopping <= voters / 2 || voters >= most_voters) return {};
+  const VoterCandidate* learner = best_learner(members, PoolRisk(members, pools, voters + 1));
+  return learner ? std::optional(promote(learner)) : std::nullopt;
+}
+
 }  // namespace
 
 std::size_t voters_that_survive_a_zone(std::span<const VoterCandidate> members) {
@@ -169,6 +183,7 @@ std::size_t voters_that_survive_a_pool(std::span<const VoterCandidate> members, 
 
 std::optional<VoterChange> next_voter_change(std::span<const VoterCandidate> members, std::size_t most,
                                              std::span<const PoolStake> pools) {
+  if (const auto promotion = promotion_before_stop(members, pools)) return promotion;
   const auto change = best_change(members, most, pools);
   if (!change) return {};
   std::size_t voters = 0, live = 0;

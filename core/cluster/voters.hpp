@@ -11,6 +11,7 @@
 //   if that makes no more than five. Of three with one down, two would be left that need each other: if one of these
 //   died then, only itself could help, and not the one that was down first.
 // - A change leaves a majority of those that vote then alive: else it could not be committed, nor anything after it.
+// - While the majority depends on voters that are about to stop, learners are promoted with their help.
 // - Without a successor a voter that is down keeps its vote, unless the others need each other (then fewer voters need
 //   fewer of them), or it was drained: that is how a cluster shrinks.
 //
@@ -37,6 +38,7 @@ struct VoterCandidate {
   bool ready = false;     // it has said that its log is (nearly) complete
   bool leads = false;     // never put out
   bool drained = false;   // all its data is elsewhere
+  bool stopping = false;  // it would be `up`, but its stop is reserved
 };
 
 struct PoolStake {

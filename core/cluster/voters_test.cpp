@@ -139,6 +139,22 @@ TEST_F(Voters, NoneIsPutOutIfTheRestIsNoMajority) {
   EXPECT_FALSE(next_voter_change(members)) << "two voters, one of them dead, could not even commit that";
 }
 
+TEST_F(Voters, AMajorityThatDependsOnAReservedVoterGrows) {
+  const auto after_changes = [&](const std::string& before) {
+    make(before);
+    for (VoterCandidate& m : members) m.leads = m.stopping = m.id == 1;
+    for (int step = 0; step < 10; ++step)
+      if (const auto change = next_voter_change(members)) members[change->id - 1].voter = change->promote;
+    EXPECT_FALSE(next_voter_change(members)) << before;
+    return kinds();
+  };
+  EXPECT_EQ(after_changes("vL"), "vV");
+  EXPECT_EQ(after_changes("vLL"), "vVV");
+  EXPECT_EQ(after_changes("vVL"), "vVV");
+  EXPECT_EQ(after_changes("vVvL"), "vVlV");
+  EXPECT_EQ(after_changes("vvvL"), "vvvL") << "nothing can be committed";
+}
+
 TEST_F(Voters, FewerVotersIfTheOthersNeedEachOther) {
   make("VVVvv");
   members[3].gone = members[4].gone = true;

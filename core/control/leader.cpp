@@ -329,7 +329,8 @@ cluster::VoterCandidate Leader::candidate(Time now, NodeId node, bool voter) con
   // than that of one that lost its power. Only one that was drained is not awaited.
   c.gone = !c.up && ((member && ((member->left && member->draining) || context_.state.is_replaced(*member))) ||
                      leadership_->absent_for(now, node) >= context_.options.voter_patience);
-  c.up = c.up && !is_reserved(context_.state, node, cluster::Reservation::Kind::stop);
+  c.stopping = c.up && is_reserved(context_.state, node, cluster::Reservation::Kind::stop);
+  c.up = c.up && !c.stopping;
   return c;
 }
 
