@@ -57,9 +57,10 @@ class Injector {
   bool permits(bool survivable);
   bool may_lose();    // as many nodes as the redundancy allows
   bool may_forget();  // a node with its vote, for good
-  // A node with a further drive continues without the one that fails. That destroys copies, which `crash` excludes.
+  // A node with a further drive continues without the one that fails. That destroys copies, which `crash` and
+  // `block_rot` exclude.
   [[nodiscard]] bool may_fail_a_drive() const {
-    return config.disks == 1 || (config.faults & bit(FaultClass::crash)) == 0;
+    return config.disks == 1 || (config.faults & bits(FaultClass::crash, FaultClass::block_rot)) == 0;
   }
   // While nodes are away or recovery runs: the log shows every fault, and each object can lose one more copy.
   bool can_spare_a_copy() const;
