@@ -240,7 +240,6 @@ void Hardware::replace(MachineId node) {
   its.die(true);
   its.wipe();
   replaced_.insert(node);
-  its.disk.config.capacity = stage_.plan.cluster.disk.capacity;  // the old machine may have been full
   for (std::uint8_t number = 0; number < its.drives(); ++number) {
     its.disk.reconnect(number);
     drives_.erase({node, number});

@@ -169,6 +169,8 @@ void NodeMachine::stop() {
 void NodeMachine::wipe() {
   world_.trace(name_, "gets a new disk");
   disk.wipe();
+  if (std::exchange(disk.config.capacity, world_.config.disk.capacity) != world_.config.disk.capacity)
+    world_.circumstances.note_shortage(now());  // the old machine was full
   options_.rebuild_directory = false;
   // The operator gives the replacement the labels that the cluster has for this node.
   if (world_.pool_operator) options_.labels.given = world_.pools->model().machines[id_].labels;
