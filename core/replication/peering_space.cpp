@@ -134,6 +134,7 @@ void Peering::find_surplus() {
 }
 
 // The acting replicas hold the winner. The flush that ends the recovery scan may be over, so a late copy needs its own.
+// `needs_flush`: the recorded decision must be durable too.
 Next Peering::conclude(bool needs_flush) {
   const bool was_short = without_room_.empty() && context_.shortfall.contains(object_.oid);
   if (!needs_flush && !was_short && surplus_.empty()) return {Next::Kind::ready};

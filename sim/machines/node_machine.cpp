@@ -169,8 +169,7 @@ void NodeMachine::stop() {
 void NodeMachine::wipe() {
   world_.trace(name_, "gets a new disk");
   disk.wipe();
-  if (std::exchange(disk.config.capacity, world_.config.disk.capacity) != world_.config.disk.capacity)
-    world_.circumstances.note_shortage(now());  // the old machine was full
+  restore_capacity();
   options_.rebuild_directory = false;
   // The operator gives the replacement the labels that the cluster has for this node.
   if (world_.pool_operator) options_.labels.given = world_.pools->model().machines[id_].labels;
@@ -180,8 +179,15 @@ void NodeMachine::wipe() {
 void NodeMachine::lose_directory() {
   world_.trace(name_, "gets a new data directory");
   disk.wipe(0);
+  restore_capacity();
   options_.rebuild_directory = true;
   give_seeds();
+}
+
+// A replacement has room for a new journal, even if the old drive was full.
+void NodeMachine::restore_capacity() {
+  if (std::exchange(disk.config.capacity, world_.config.disk.capacity) != world_.config.disk.capacity)
+    world_.circumstances.note_shortage(now());
 }
 
 // Whoever founded the cluster has to find it now.

@@ -136,6 +136,7 @@ class NodeMachine final : public Host {
 
  private:
   void closed(StreamId stream, bool in_order);
+  void restore_capacity();
   void give_seeds();
   Time now() const;
   Time local(Time true_time) const;
