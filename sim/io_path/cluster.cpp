@@ -67,7 +67,7 @@ bool Cluster::take_effects(Host& at) {
   const auto send_all = [&](auto& messages) {
     for (auto& [to, message] : messages) {
       const std::string kind = kind_of(at.state, message);
-      send(at, to, std::move(message), kind);
+      send(at, {at.id, to, std::move(message)}, kind);
     }
     messages.clear();
   };
@@ -115,11 +115,11 @@ void Cluster::send_reply(Host& from, NodeId to, peer::ObjectReply&& reply) {
   reply.id = arrival.request.id;
   for (Observer* observer : observers_) observer->on_replied(from, arrival, reply);
   const std::string kind = std::string(to_string(reply.status)) + " to " + kind_of(from.state, arrival.request);
-  send(from, to, std::move(reply), kind);
+  send(from, {from.id, to, std::move(reply), 0, arrival.number}, kind);
 }
 
-void Cluster::send(Host& from, NodeId to, peer::Message&& message, const std::string& kind) {
-  Packet packet{from.id, to, std::move(message)};
+void Cluster::send(Host& from, Packet&& packet, const std::string& kind) {
+  const NodeId to = packet.to;
   context_.trace(from.name(), [&] { return "sends " + describe(packet); });
   for (Observer* observer : observers_) observer->on_sent(from, packet);
   announce(kind, from.id, to);
@@ -132,6 +132,7 @@ void Cluster::send(Host& from, NodeId to, peer::Message&& message, const std::st
 void Cluster::deliver(Packet&& packet) {
   Host& to = host(packet.to);
   if (packet.from != to.id) context_.trace(to.name(), [&] { return "gets " + describe(packet); });
+  for (Observer* observer : observers_) observer->on_delivered(to, packet);
   auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (request && request->op != ObjectOp::lost && !request->is_for_gateway()) {
     arrivals_.push_back(

@@ -26,6 +26,7 @@ class Observer {
   virtual void on_answered(const Host&, const IoDone&) {}
   virtual void on_hung_up(const Host&) {}  // all its guests have
   virtual void on_sent(const Host& /*from*/, const Packet&) {}
+  virtual void on_delivered(const Host& /*to*/, const Packet&) {}
   virtual void on_arrived(const Host&, const Arrival&) {}
   virtual void on_replied(const Host&, const Arrival&, const peer::ObjectReply&) {}
   virtual void on_proposed(const cluster::State& /*of_proposer*/, const cluster::CommandBody&) {}
@@ -70,6 +71,10 @@ class Cluster {
   ActingSet acting(Oid oid) const;                                  // likewise
   bool is_idle() const;                                             // no request or message is in flight
   bool is_whole() const;  // all hosts serve and know the whole log, and recovery has ended
+  // Null unless the packet is a replica's reply.
+  const peer::ObjectRequest* request_of(const Packet& packet) const {
+    return packet.arrival == 0 ? nullptr : &arrivals_[packet.arrival - 1].request;
+  }
   const std::string& last_notice() const { return last_notice_; }
 
   Network network;
@@ -80,7 +85,7 @@ class Cluster {
   static constexpr NodeId inspector = 1000;
 
   bool take_effects(Host& at);
-  void send(Host& from, NodeId to, peer::Message&& message, const std::string& kind);
+  void send(Host& from, Packet&& packet, const std::string& kind);
   void send_reply(Host& from, NodeId to, peer::ObjectReply&& reply);
   void deliver(Packet&& packet);
   void follow_log(Host& at);

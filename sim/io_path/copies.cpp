@@ -48,16 +48,6 @@ std::vector<Oid> CopyChecker::named_objects() {
   return named;
 }
 
-// The number of a purged VDI is free, and the next VDI must not find objects under it.
-void CopyChecker::on_proposed(const cluster::State& state, const cluster::CommandBody& command) {
-  const auto* purge = command.get_if<cluster::PurgeVdi>();
-  for (const Host& at : cluster_.hosts)
-    if (purge && at.alive() && state.is_up(at.id, at.incarnation))
-      for (const Oid oid : at.member.store().objects())
-        if (oid.vid() == purge->disk.vid)
-          context_.fail(at.name() + " reports a VDI as purged, and holds " + to_string(oid), Violation::Class::leak);
-}
-
 void CopyChecker::on_committed(const cluster::CommandBody& command) {
   if (command.is<cluster::MarkClean, cluster::MarkRangesClean>()) marked_ = true;
   if (cluster_.state().epochs.size() > 1) period_ = cluster::current_period(cluster_.state(), cluster::default_pool);

@@ -17,7 +17,6 @@ class CopyChecker final : public Observer {
   std::string find_garbage(bool emptied) const;
 
  private:
-  void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
   void on_committed(const cluster::CommandBody& command) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   std::vector<Oid> named_objects();

@@ -89,6 +89,20 @@ std::string_view StoredMember::check_state() {
   return broken.empty() ? replica_->check_state() : broken;
 }
 
+StoredMember::JournalEnds StoredMember::journal_ends() const {
+  JournalEnds ends;
+  disks_->each([&](std::uint8_t number, const Store& store) { ends[number] = observe(store).next; });
+  return ends;
+}
+
+bool StoredMember::has_synced_past(const JournalEnds& ends) const {
+  bool synced = false;
+  disks_->each([&](std::uint8_t number, const Store& store) {
+    synced = synced || (ends.contains(number) && observe(store).durable >= ends.at(number));
+  });
+  return synced;
+}
+
 void StoredMember::submit() {
   for (DiskOp& op : fx.store.disk) disk_.submit(std::move(op));
   fx.store.disk.clear();

@@ -49,6 +49,11 @@ class StoredMember {
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state();
 
+  // By drive, the first batch of its journal that a new record can enter.
+  using JournalEnds = std::map<std::uint8_t, std::uint64_t>;
+  JournalEnds journal_ends() const;
+  bool has_synced_past(const JournalEnds& ends) const;  // on some drive
+
   void set_full(bool full);
   // All its free space is reserved for writes, also after a restart.
   void set_tight(bool tight);

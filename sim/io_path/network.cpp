@@ -61,6 +61,24 @@ void Network::send(Packet&& packet, const std::string& kind) {
     packets_.emplace_back(packet).not_before = context_.one_in(3) ? 0 : context_.now + context_.some_time(seconds(10));
   if (strikes(plan.delays, 16)) packet.not_before = context_.now + context_.some_time(seconds(6));
   packets_.push_back(std::move(packet));
+  if (plan.repeats && !context_.calm) echo(packets_.back());
+}
+
+// A repeated request does harm only if its object has changed since. So it comes with a later request of another kind.
+void Network::echo(Packet packet) {
+  constexpr std::size_t remembered = 64;
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  if (!request || request->op == ObjectOp::read || request->op == ObjectOp::flush || !request->oid.is_data()) return;
+  std::erase_if(sent_, [&](const Packet& each) { return each.not_before + seconds(10) < context_.now; });
+  for (const Packet& earlier : sent_) {
+    const auto& old = std::get<peer::ObjectRequest>(earlier.message);
+    const bool is_routine = is_change(old) && old.previous != Version{};
+    if (earlier.to == packet.to && old.oid == request->oid && old.generation == request->generation &&
+        old.op != request->op && context_.one_in(is_routine ? 32 : 6))
+      packets_.emplace_back(earlier).not_before = context_.now + context_.below(2);
+  }
+  if (sent_.size() == remembered) sent_.pop_front();
+  sent_.emplace_back(std::move(packet)).not_before = context_.now;
 }
 
 std::size_t Network::count_ready() {

@@ -2,6 +2,7 @@
 // seconds, lost or repeated. A run picks a few kinds of message to which that happens often. In a jam, all messages of
 // one kind to one node are held or lost for a while.
 #pragma once
+#include <deque>
 #include <set>
 
 #include "core/cluster/state.hpp"
@@ -19,6 +20,7 @@ struct Packet {
   NodeId from = 0, to = 0;
   peer::Message message;
   Time not_before = 0;
+  std::uint64_t arrival = 0;  // of the request to which a replica replies; 0: it is no such reply
 };
 
 // Such as "write index of successor". `state`: the sender's.
@@ -38,12 +40,17 @@ class Network {
   Packet take(std::size_t number);
   bool is_idle() const { return packets_.empty() && context_.now >= jam_.until; }
 
-  void drop(const std::function<bool(const Packet&)>& lost) { std::erase_if(packets_, lost); }
+  void drop(const std::function<bool(const Packet&)>& lost) {
+    std::erase_if(packets_, lost);
+    std::erase_if(sent_, lost);
+  }
   void hold(NodeId node, Time until, bool outgoing_too);
   void release_delayed();
   [[nodiscard]] Time last_loss() const { return last_loss_; }  // of a single message; 0: none
 
  private:
+  void echo(Packet packet);
+
   struct Held {
     Time incoming = 0, outgoing = 0;  // until then
   };
@@ -56,6 +63,7 @@ class Network {
   };
 
   Context& context_;
+  std::deque<Packet> sent_;  // recent requests; `not_before` says when
   Jam jam_;
   Time last_loss_ = 0;
   Rarity rarity_;

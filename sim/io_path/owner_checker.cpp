@@ -8,13 +8,28 @@ namespace sd::sim::io_path {
 
 void OwnerChecker::on_submitted(const Host& at, std::uint64_t ticket, const IoRequest& request) {
   if (request.kind == IoRequest::Kind::read)
-    client_reads_[ticket] = {at.id, request.vid, request.created_index, request.offset};
+    client_reads_[ticket] = {at.id, request.vid, request.created_index, request.offset, request.length};
+  if (request.is_change()) note_first_change(request);
+  if (request.lock != 0 && request.kind <= IoRequest::Kind::zero) exclusive_[ticket] = {request.vid, request.lock};
+}
+
+void OwnerChecker::note_first_change(const IoRequest& request) {
+  std::uint64_t oldest = cluster_.state().applied;
+  for (const Host& at : cluster_.hosts)
+    if (at.alive()) oldest = std::min(oldest, at.state.applied);
+  for (const std::uint32_t object : context_.plan.objects)
+    if (object >= request.offset / limits::object_size &&
+        object <= (request.offset + request.length) / limits::object_size)
+      first_change_.try_emplace(object, oldest);
 }
 
 void OwnerChecker::on_answered(const Host& at, const IoDone& done) {
+  if (const auto held = exclusive_.extract(done.ticket); held && done.status == Status::ok)
+    check_lock(held.mapped().first, held.mapped().second);
   const auto read = client_reads_.extract(done.ticket);
   if (!read || done.status != Status::ok) return;
-  const auto [gateway, vid, known_as, offset] = read.mapped();
+  const auto [gateway, vid, known_as, offset, length] = read.mapped();
+  check_answer(at, vid, offset, length);
   if (const cluster::Vdi* vdi = at.state.find(vid); vdi && vdi->hidden && vdi->known_as == known_as)
     context_.fail(at.name() + " lets a client read a deleted snapshot");
 }
@@ -22,27 +37,28 @@ void OwnerChecker::on_answered(const Host& at, const IoDone& done) {
 // The reply of an owner that knows of no deletion may arrive after the gateway has learned of one.
 void OwnerChecker::on_forwarded_reply(const Host& owner, NodeId gateway, const peer::GatewayReply& reply) {
   const auto read = forwarded_reads_.find({gateway, reply.id});
-  if (read == forwarded_reads_.end() || reply.status != Status::ok || owner.state.hidden().contains(read->second.vid))
-    return;
+  if (read == forwarded_reads_.end() || reply.status != Status::ok) return;
+  check_answer(owner, read->second.vid, read->second.offset, read->second.length);
+  if (owner.state.hidden().contains(read->second.vid)) return;
   std::erase_if(client_reads_, [&](const auto& each) { return each.second == read->second; });
 }
 
 void OwnerChecker::on_sent(const Host& from, const Packet& packet) {
   if (const auto* read = std::get_if<peer::GatewayRequest>(&packet.message))
     if (read->op == peer::GatewayRequest::Op::read)
-      forwarded_reads_[{from.id, read->id}] = {from.id, read->vid, read->created_index, read->offset};
+      forwarded_reads_[{from.id, read->id}] = {from.id, read->vid, read->created_index, read->offset, read->length};
   if (const auto* reply = std::get_if<peer::GatewayReply>(&packet.message)) on_forwarded_reply(from, packet.to, *reply);
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (!request) return;
-  if (request->asker == peer::Asker::collector && request->op == ObjectOp::collect) check_collection(from, *request);
   if (request->asker != peer::Asker::owner) return;
   if (is_change(*request)) check_write(from, packet.to, *request);
   // An object whose index entry was lost with the power is collected with its writes.
   if (request->op == ObjectOp::collect && (context_.plan.power || context_.plan.all_power))
     std::erase_if(attempts_, [&](const auto& each) { return each.first.second == request->oid.index(); });
+  if (request->op == ObjectOp::query || request->op == ObjectOp::collect) examined_.emplace(from.id, request->oid);
   if (request->op == ObjectOp::read) check_read(from, packet.to, *request);
   if (request->op == ObjectOp::query)
-    for (auto& [version, write] : writes_[request->oid]) write.peered = true;
+    for (auto& [version, write] : writes_[request->oid]) write.ended = true;
 }
 
 void OwnerChecker::on_committed(const cluster::CommandBody&) {
@@ -61,13 +77,45 @@ void OwnerChecker::check_read(const Host& from, NodeId to, const peer::ObjectReq
   };
   if (!from.serving && request.strip == 0) fail("a read begins without a lease");
   for (const auto& [version, write] : writes_[request.oid]) {
-    if (write.peered || version.log_index() != request.generation || write.taken_by == write.sent_to ||
-        !write.ranges.contains(request.strip))
-      continue;
+    if (!is_open(write) || version.log_index() != request.generation || !write.ranges.contains(request.strip)) continue;
     const auto [offset, length] = write.ranges.at(request.strip);
     if (offset < request.offset + request.length && request.offset < offset + length)
       fail("a read passes the write of version " + describe(version));
   }
+}
+
+void OwnerChecker::on_delivered(const Host& to, const Packet& packet) {
+  early_ = {};
+  const peer::ObjectRequest* read = cluster_.request_of(packet);
+  if (!read || read->op != ObjectOp::read || read->asker != peer::Asker::owner || !read->oid.is_data() || read->blocks)
+    return;
+  const auto& reply = std::get<peer::ObjectReply>(packet.message);
+  for (const auto& [version, write] : writes_[read->oid]) {
+    if (reply.status != Status::ok || version > reply.version || version.log_index() != read->generation ||
+        !is_open(write) || !write.ranges.contains(0))
+      continue;
+    const auto [offset, length] = write.ranges.at(0);
+    const std::uint64_t first = std::max(offset, read->offset);
+    if (first < std::min(offset + length, read->offset + read->length))
+      early_ = {to.id, read->vid, read->oid.index() * std::uint64_t{limits::object_size} + first,
+                context_.hash.steps()};
+  }
+}
+
+void OwnerChecker::check_answer(const Host& owner, Vid vid, std::uint64_t offset, std::uint64_t length) {
+  if (early_.owner == owner.id && early_.step == context_.hash.steps() && early_.vid == vid &&
+      early_.offset - offset < length)
+    context_.fail(owner.name() + " returns a write that is still in flight, at " + std::to_string(early_.offset));
+}
+
+void OwnerChecker::check_lock(Vid vid, std::uint64_t lock) {
+  const cluster::Vdi* vdi = cluster_.state().find(vid);
+  if (!vdi || vdi->lock.index != lock) return;
+  for (const std::uint32_t object : context_.plan.objects)
+    for (const auto& [version, write] : writes_[Oid::data(vid, object)])
+      if (write.origin != Origin{} && write.lock < lock && is_open(write) &&
+          version.log_index() == cluster_.state().generation(vid))
+        context_.fail("the holder of a lock is served while the earlier write " + describe(version) + " is in flight");
 }
 
 void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRequest& request) {
@@ -82,8 +130,16 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
   if (write.ranges.try_emplace(request.strip, range).first->second != range || write.origin != request.origin)
     fail("two writes have one version");
   const cluster::Vdi* vdi = from.state.find(request.vid);
+  if (expects_no_writes_ && request.oid.is_data() && vdi && vdi->is_disk() && vdi->parent == 0)
+    fail("recovery writes to an object whose replicas are equal");
   if (!is_new || request.origin == Origin{} || !vdi) return;
+  write.lock = vdi->lock.index;
   write.minimum = cluster::min_replicas(from.state, *vdi);
+  // Its index entry may have been lost with the power, and then replicas still hold the earlier object.
+  if (request.previous == Version{} && request.oid.is_data() && !examined_.contains({from.id, request.oid}) &&
+      vdi->parent == 0 && vdi->created_index < request.generation &&
+      first_change_[request.oid.index()] >= request.generation && !cluster::is_clean(from.state, *vdi))
+    fail("an object begins during recovery, and its replicas were not asked for an earlier one");
   if (vdi->sealed && !vdi->unflushed) fail("a guest writes to a sealed snapshot");
   if (request.op != ObjectOp::write || request.generation != cluster_.state().generation(request.vid)) return;
   if (context_.plan.level < retries_level && context_.plan.discards_records()) return;
@@ -92,7 +148,11 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
 }
 
 void OwnerChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
-  if (!is_change(arrival.request) || reply.status != Status::ok) return;
+  if (!is_change(arrival.request)) return;
+  if (reply.status != Status::ok) {
+    if (reply.status != Status::stale) writes_[arrival.request.oid][arrival.request.version].ended = true;
+    return;
+  }
   // A replica holds a prefix of the writes.
   const Version taken = arrival.request.version;
   for (auto& [version, write] : writes_[arrival.request.oid]) {
@@ -104,25 +164,6 @@ void OwnerChecker::on_replied(const Host& at, const Arrival& arrival, const peer
 
 void OwnerChecker::on_stopped(const Host&, bool power) {
   if (power) attempts_.clear();
-}
-
-// Only a copy that belongs elsewhere is judged here. If a collector takes a needed object for an orphan, reads show it.
-void OwnerChecker::check_collection(const Host& from, const peer::ObjectRequest& request) {
-  const cluster::Vdi* vdi = cluster_.state().find(request.vid);
-  if (!vdi || !from.state.find(request.vid)) return;
-  if (request.version.log_index() < vdi->created_index) return;  // of an earlier VDI with this number
-  if (!cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
-    context_.fail("a collector removes a copy while its recovery is in progress");
-  if (vdi->deleting || vdi->hidden || vdi->predecessor != 0 || vdi->successor != 0) return;
-  const std::size_t wanted = vdi->redundancy(request.oid).size();
-  const ActingSet acting = from.placement.of(cluster::default_pool).acting(request.oid, wanted);
-  if (request.oid.is_data() || std::ranges::count(acting, from.id) > 0) return;
-  const auto may_hold = [&](NodeId id) {
-    const Host& at = cluster_.host(id);
-    return !at.alive() || at.member.store().missing_since() || at.member.store().holds(request.oid);
-  };
-  if (acting.size() < wanted || !std::ranges::all_of(acting, may_hold))
-    context_.fail("a collector removes its copy of " + to_string(request.oid) + " before all acting members have one");
 }
 
 }  // namespace sd::sim::io_path

@@ -28,7 +28,9 @@ void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
   if (arrival.request.op == ObjectOp::pull) note_pull(at, arrival.request);
   if (!may_lower_version(arrival.request)) return;
   Copy& copy = copies_[at.id][arrival.request.oid];
+  const bool was_complete = copy.durable != Version{} || !copy.acknowledged.empty();
   copy = {{}, {}, 0, arrivals_, copy.replacing + 1};
+  if (arrival.request.op == ObjectOp::exclude && was_complete) copy.began_at = at.member.journal_ends();
 }
 
 void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
@@ -36,7 +38,10 @@ void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const pe
   Copy& copy = copies_[at.id][request.oid];
   if (may_lower_version(request) && copy.replacing > 0) --copy.replacing;
   if (request.op == ObjectOp::pull) pulls_[at.id].erase(request.oid);
+  const auto began_at = arrival.number == copy.voided ? std::exchange(copy.began_at, {}) : StoredMember::JournalEnds{};
   if (reply.status != Status::ok) return;
+  if (!began_at.empty() && !lack_drives_.contains(at.id) && !at.member.has_synced_past(began_at))
+    fail(at, arrival, "replies before it has synced");
   check_fences(at, arrival, reply);
   if (request.op == ObjectOp::flush) return note_flush(at, arrival.number);
   if (copy.replacing > 0 || arrival.number < copy.voided) return;
@@ -85,6 +90,8 @@ void ReplicaChecker::check_query(const Host& at, const Arrival& arrival, const p
     fail(at, arrival, "has forgotten its exclusion");
   if (vdi && copy.excluded_in >= vdi->created_index && reply.cause == peer::ObjectReply::Cause::interrupted)
     fail(at, arrival, "reports its exclusion as an interrupted copy");
+  if (vdi && copy.excluded_in >= vdi->created_index && reply.version.log_index() < copy.excluded_in)
+    fail(at, arrival, "has a marker that an older copy would outrank");
 }
 
 void ReplicaChecker::note_pull(const Host& at, const peer::ObjectRequest& request) {
@@ -101,11 +108,16 @@ void ReplicaChecker::note_pull(const Host& at, const peer::ObjectRequest& reques
 }
 
 void ReplicaChecker::check_fetch(const Host& from, const Packet& packet, const peer::ObjectRequest& request) {
+  // Only the search for a damaged block takes any version, because a checksum identifies the right one.
+  if (request.op == ObjectOp::fetch && request.strip != 0 && request.version == Version{} && !context_.plan.damage)
+    context_.fail(from.name() + " rebuilds a strip from whatever version it gets: " + describe(packet));
   const auto pull = pulls_[from.id].find(request.oid);
   if (pull == pulls_[from.id].end()) return;
   const bool is_current = request.generation == from.state.generation(request.vid);  // else it stores nothing
   if (request.op == ObjectOp::fetch_info && pull->second.need_durable_source && is_current && !request.fua)
     context_.fail(from.name() + " replaces a current copy with data that may be volatile: " + describe(packet));
+  if (request.op == ObjectOp::fetch_info && pull->second.need_durable_source && is_current)
+    copies_[from.id][request.oid].began_at = from.member.journal_ends();
   if (request.op == ObjectOp::fetch && pull->second.have_no_space && from.member.is_tight())
     context_.fail(from.name() + " takes its reserve for a new copy: " + describe(packet));
 }

@@ -3,6 +3,8 @@
 // - After a query or a removal, no write of an earlier round changes the object.
 // - It keeps the versions that it has acknowledged. Those before a flush, FUA write or digest survive a power loss.
 // - A copy that it has excluded stays incomplete until it is replaced, and does not pass for an interrupted one.
+// - An exclusion is durable before its reply, and so is the replacement of a copy that missed no epoch.
+// - It rebuilds a strip from one version of the others.
 // - It replaces a copy that missed no epoch only with durable data, and a new copy leaves the reserve alone.
 #pragma once
 #include "sim/io_path/cluster.hpp"
@@ -17,9 +19,10 @@ class ReplicaChecker final : public Observer {
   struct Copy {
     std::map<std::uint64_t, Version> acknowledged;  // by the last Arrival::number at that time
     Version durable;
-    std::uint64_t excluded_in = 0;  // a generation; 0: it is not
-    std::uint64_t voided = 0;       // Arrival::number: earlier requests promise nothing
-    std::uint32_t replacing = 0;    // requests in flight that may lower the version
+    std::uint64_t excluded_in = 0;         // a generation; 0: it is not
+    std::uint64_t voided = 0;              // Arrival::number: earlier requests promise nothing
+    std::uint32_t replacing = 0;           // requests in flight that may lower the version
+    StoredMember::JournalEnds began_at{};  // of the last such request, if it was the only one and must end with a sync
   };
   struct Fence {
     std::uint64_t generation = 0;  // Version::generation

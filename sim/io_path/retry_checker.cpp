@@ -90,9 +90,20 @@ void RetryChecker::on_change(const cluster::State& state, const peer::ObjectRequ
 }
 
 void RetryChecker::on_proposed(const cluster::State& state, const cluster::CommandBody& command) {
-  if (const auto* release = command.get_if<cluster::ReleaseVdi>())
-    for (const auto& [oid, object] : objects_)
-      if (oid.vid() == release->snapshot.vid) expect_no_retries(state, oid, "ReleaseVdi");
+  const auto* release = command.get_if<cluster::ReleaseVdi>();
+  if (!release) return;
+  check_horizon(state, release->snapshot.vid);
+  for (const auto& [oid, object] : objects_)
+    if (oid.vid() == release->snapshot.vid) expect_no_retries(state, oid, "ReleaseVdi");
+}
+
+void RetryChecker::check_horizon(const cluster::State& state, Vid vid) {
+  const cluster::Vdi& vdi = *state.find(vid);
+  for (const Host& at : cluster_.hosts)
+    if (state.level >= retries_level && at.alive() && state.is_up(at.id, at.incarnation) && at.in_cluster() &&
+        cluster_.state().is_up(at.id, at.incarnation) && !at.gateway->has_passed({vid, vdi.frozen}))
+      context_.fail("the deleted snapshot " + to_string(Oid::inode(vid)) + " is reclaimed before " + at.name() +
+                    " has passed its horizon");
 }
 
 void RetryChecker::expect_no_retries(const cluster::State& state, Oid oid, const char* step) {

@@ -3,6 +3,7 @@
 // - later writes do not displace its record;
 // - its object is not removed, and its snapshot is not released;
 // - if it is a trim, no write to its range starts.
+// A deleted snapshot is released only after every member has passed its horizon.
 // And a gateway does not retry the request of a client that is gone.
 #pragma once
 #include <deque>
@@ -40,6 +41,7 @@ class RetryChecker final : public Observer {
   void on_change(const cluster::State& state, const peer::ObjectRequest& request);
   void drop_changes_after(Oid oid, Version kept);
   void expect_no_retries(const cluster::State& state, Oid oid, const char* step);
+  void check_horizon(const cluster::State& state, Vid vid);
   bool needs_record(const cluster::State& state, Oid oid, Origin origin);
 
   Context& context_;

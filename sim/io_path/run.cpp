@@ -4,12 +4,15 @@
 
 #include "core/replication/resend_backoff.hpp"
 #include "sim/branching.hpp"
+#include "sim/io_path/collector_checker.hpp"
 #include "sim/io_path/copies.hpp"
 #include "sim/io_path/durability.hpp"
 #include "sim/io_path/faults.hpp"
+#include "sim/io_path/forwarding_checker.hpp"
 #include "sim/io_path/leader.hpp"
 #include "sim/io_path/operator.hpp"
 #include "sim/io_path/owner_checker.hpp"
+#include "sim/io_path/peering_checker.hpp"
 #include "sim/io_path/replica_checker.hpp"
 #include "sim/io_path/retry_checker.hpp"
 
@@ -19,8 +22,9 @@ namespace running {
 class Run {
  public:
   Run(std::uint64_t seed, const Words& words, TraceSink* sink) : context_(seed, words, sink) {
-    for (Observer* observer : std::initializer_list<Observer*>{&owners_, &replicas_, &retries_, &durability_, &copies_,
-                                                               &guests_, &operator_, &faults_})
+    for (Observer* observer :
+         std::initializer_list<Observer*>{&owners_, &peering_, &forwarding_, &collectors_, &replicas_, &retries_,
+                                          &durability_, &copies_, &guests_, &operator_, &faults_})
       cluster_.observe(*observer);
   }
 
@@ -38,6 +42,7 @@ class Run {
   bool step() {
     if (const auto seed = Branching::on_step()) context_.random = Random(*seed);
     copies_.step();
+    collectors_.step();
     faults_.step(false);
     operator_.step();
     const bool busy = guests_.step(false) || cluster_.advance() || guests_.step(true);
@@ -152,11 +157,23 @@ class Run {
     return !context_.violation;
   }
 
+  // The cost of a recovery follows what differs. Here nothing does.
+  bool recover_nothing() {
+    const Plan& plan = context_.plan;
+    if (plan.old_level || plan.damage || plan.lost_drives || !context_.one_in(3)) return true;
+    const Host& some = context_.pick(cluster_.hosts);
+    owners_.expect_no_writes(true);
+    cluster_.commit(cluster::LoseDisk{some.id, some.incarnation});
+    finish();
+    owners_.expect_no_writes(false);
+    return rest();
+  }
+
   // Reads repair, and waiting syncs. So half of the runs lose their power first.
   bool verify() {
     operator_.unlock_all();
     if (context_.one_in(2)) {
-      if (!rest() || !repair() || !read_all()) return false;
+      if (!rest() || !recover_nothing() || !repair() || !read_all()) return false;
       guests_.send_to_each_vdi(Kind::flush);
       finish();
     }
@@ -202,6 +219,9 @@ class Run {
   Operator operator_{context_, cluster_, guests_};
   Faults faults_{context_, cluster_, guests_};
   OwnerChecker owners_{context_, cluster_};
+  PeeringChecker peering_{context_, cluster_};
+  ForwardingChecker forwarding_{context_};
+  CollectorChecker collectors_{context_, cluster_};
   ReplicaChecker replicas_{context_};
   RetryChecker retries_{context_, cluster_};
   DurabilityChecker durability_{context_, cluster_};
