@@ -168,8 +168,12 @@ void StoreDurability::on_record(Drive& drive, const journal::Record& record, std
   if (record.kind == journal::Kind::end_sync && decode_meta_slot(data, record.key, meta)) {
     const FileId file = drive.file(FileKind::object, record.key);
     for (const ByteRange& range : unnamed->second)
-      require(!allocates_in(meta, range) || (!ledger_.unsynced(file, range) && ledger_.file(file).created == 0),
-              "a copy ends before its file is synced");
+      // A later write may already be filling a block of the range that the copy does not have.
+      for (std::uint64_t at = range.begin; at < range.end; at += limits::block_size) {
+        const ByteRange block{at, at + limits::block_size};
+        require(!allocates_in(meta, block) || (!ledger_.unsynced(file, block) && ledger_.file(file).created == 0),
+                "a copy ends before its file is synced");
+      }
   }
   std::erase_if(unnamed->second, [&](const ByteRange& range) { return range.overlaps(bytes_of_record(record)); });
   if (unnamed->second.empty() || record.kind == journal::Kind::end_sync || record.kind == journal::Kind::remove)

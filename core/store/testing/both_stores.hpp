@@ -8,8 +8,6 @@
 
 namespace sd::testing {
 
-enum class StoreKind : std::uint8_t { file, extent };
-
 inline std::ostream& operator<<(std::ostream& out, StoreKind kind) {
   return out << (kind == StoreKind::file ? "file" : "extent");
 }

@@ -11,6 +11,8 @@
 
 namespace sd::testing {
 
+enum class StoreKind : std::uint8_t { file, extent };
+
 // A journal that soon begins its next lap.
 inline StoreOptions small_journal() {
   StoreOptions o;
