@@ -30,6 +30,7 @@
   X(collect_early, "a member removes a copy that belongs elsewhere before it is there")                               \
   X(raft_learner_counts, "a leader counts a learner's copy as a voter's")                                             \
   X(rebuilt_node_votes, "a node with a rebuilt data directory votes and campaigns before it has caught up")           \
+  X(forget_newer_outcome, "the log forgets outcomes in their order, so a late copy of a command works again")         \
   X(trust_inherited_drives, "a node with a rebuilt data directory assumes that its drives have lost nothing")         \
   X(accept_lost_log, "a member goes on although its disk has lost what it acknowledged to the leader")                \
   X(leave_alone, "a node leaves the cluster though the others are no majority without it")                            \
@@ -191,6 +192,7 @@
   X(guessed_object_is_lost, "a rebuilt index names an object on a guess, which then counts as lost")                  \
   X(outdated_strip_is_awaited, "after a declared loss, an object waits for strips that no node can have")             \
   X(absent_node_vouches, "a lost node that rejoins is a witness, although the others could have served without it")   \
+  X(lost_epoch_keeps_layout, "an epoch that a forced recovery assumes has the pool layouts of other members")         \
   X(salvage_skips_remains, "a salvage ignores the remains that the drive holds of an earlier loss")                   \
   X(excluded_copy_is_lost, "after a loss, recovery overwrites the blocks that an excluded replica has kept")          \
   X(first_write_meets_return, "the first write to a lost entry overwrites a copy that has returned while it waited")  \
@@ -358,6 +360,7 @@
   X(pool_lost_at_snapshot, "after a snapshot the VDI continues in the default pool")                                  \
   X(pool_forgets_old_layout, "a change of a pool's nodes is also applied to past epochs")                             \
   X(pool_ignores_quota, "VDIs may exceed the quota of their pool")                                                    \
+  X(failback_ignores_quota, "a failback grows a VDI beyond the quota of its pool")                                    \
   X(pool_default_takes_all, "nodes of a new class join the default pool")                                             \
   X(pool_service_skips_charge, "a service allocates space without charging the quota")                                \
   X(limit_skips_forwarded, "requests from other nodes are not limited")                                               \

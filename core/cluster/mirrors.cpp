@@ -69,8 +69,15 @@ Objection discard_objection(const State& state, const Mirror& mirror) {
   if (mirror.peer.cluster == 0)
     return {Status::invalid, "mirror " + in_quotes(mirror.name) + " has never reached the other cluster"};
   TableSpace needed{.entries = mirror.vdis.members.size()};
-  for (const auto& [name] : mirror.vdis.members)
+  PoolBytes growth;
+  for (const auto& [name] : mirror.vdis.members) {
     if (Objection no = keep_objection(state, *state.find(name), discarded_keep_s(state), needed)) return no;
+    if (const Vdi* snapshot = snapshot_in_cut(state, name, mirror.current))
+      add_growth(state, *state.find(name), snapshot->size, growth);
+  }
+  if (Objection no = quota_objection(state, growth);
+      no && state.level >= operations_level && !SD_BUG(failback_ignores_quota))
+    return no;
   return table_objection(state, needed);
 }
 

@@ -1,5 +1,9 @@
 #include "core/cluster/outcomes.hpp"
 
+#include <algorithm>
+
+#include "core/base/sim_bug.hpp"
+
 namespace sd::cluster {
 
 std::optional<Result> Outcomes::admit(const Command& command) {
@@ -15,10 +19,14 @@ std::optional<Result> Outcomes::admit(const Command& command) {
   return {};
 }
 
-void Outcomes::note(const Command& command, const Result& result) {
+void Outcomes::note(const Command& command, const Result& result, Level level) {
   if (command.number == 0) return;
   auto& outcomes = proposers_[command.proposer].outcomes;
   outcomes.push_back({command.number, result});
+  // Commands enter the log in any order. `admit` needs every forgotten number to be below the first one.
+  if (level >= operations_level && !SD_BUG(forget_newer_outcome) &&
+      !std::ranges::is_sorted(outcomes, {}, &Outcome::number))
+    std::ranges::sort(outcomes, {}, &Outcome::number);
   if (outcomes.size() > remembered) outcomes.pop_front();
 }
 

@@ -12,7 +12,7 @@ class Outcomes {
  public:
   // The command's answer if it must not be carried out. Otherwise `note` has to follow.
   std::optional<Result> admit(const Command& command);
-  void note(const Command& command, const Result& result);
+  void note(const Command& command, const Result& result, Level level);
   std::optional<Result> find(NodeId proposer, Incarnation incarnation, std::uint64_t number) const;
   void forget(NodeId proposer) { proposers_.erase(proposer); }
 

@@ -463,6 +463,7 @@ static void assume_lost_epochs(State& state, std::uint64_t index, const Founding
         member.incarnation = RingMember::assumed;
     }
     if (has_taken_over) std::erase_if(record.members, [](const RingMember& member) { return !member.up; });
+    if (!SD_BUG(lost_epoch_keeps_layout)) record.layouts = layouts_of(state, record);
     if (std::ranges::none_of(record.members, &RingMember::up) || !has_room_for_epoch(state, EpochReason::loss)) return;
     append_epoch(state, std::move(record), true);
     state.declared_at = index;

@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/cluster/degradation.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/log_test.hpp"
@@ -54,6 +55,36 @@ class Pools : public testing::Log {
     expect_refused(command, no.status);
   }
 };
+
+TEST_F(Pools, SurviveAForcedRecovery) {
+  expect_only_bug_breaks(SimBug::lost_epoch_keeps_layout, [&] {
+    State after = state;
+    after.found_anew(after.applied + LogEnd::index_jump, {10, {11}, 1, {1, after.applied}, true});
+    std::string bytes;
+    after.encode(bytes);
+    if (!State::decode(bytes)) return false;
+    const auto is_ssd = [](const RingMember& member) { return member.id >= 10; };
+    return std::ranges::all_of(history_of(after, find_pool(after, "fast")->id),
+                               [&](const EpochRecord& period) { return std::ranges::all_of(period.members, is_ssd); });
+  });
+}
+
+TEST_F(Pools, AFailbackNeedsQuotaForWhatItRestores) {
+  run(fast_vdi("v", 2 * unit));
+  ASSERT_EQ(run(SetMirror{{"m"}, 7, {{}, {{"v"}}}, {}, {"far", {{"far:7000"}}}}), Status::ok);
+  pass(1);
+  MirrorView peer{"m", 7, 99};
+  peer.cuts = {1};
+  ASSERT_EQ(run(ReportMirror{{"m"}, 7, 0, peer}), Status::ok);
+  ASSERT_EQ(run(ShrinkVdi{id("v"), unit}), Status::ok);
+  run(SetPool{.name = "fast", .quota = unit});
+  const ControlMirror failback{{"m"}, ControlMirror::Action::demote, true};
+  expect_only_bug_breaks(SimBug::failback_ignores_quota, [&] { return bool(objection(state, failback)); });
+  expect_advice(failback, "dog pool set fast --quota SIZE");
+  run(SetPool{.name = "fast", .quota = 2 * unit});
+  EXPECT_EQ(run(failback), Status::ok);
+  EXPECT_EQ(vdi("v").size, 2 * unit);
+}
 
 TEST_F(Pools, CopiesGoToTheClassAndToDifferentRacks) {
   EXPECT_EQ(state.epochs.size(), 1u) << "a new pool needs no recovery";

@@ -41,7 +41,7 @@ Result State::apply(std::uint64_t index, const Command& command) {
   if (was_recovering && epochs.size() == 1 && std::ranges::none_of(members, lacks_writes))
     note_event(*this, "recovery has finished");
   note_command(*this, command, result.status);
-  outcomes.note(command, result);
+  outcomes.note(command, result, level);
   return result;
 }
 

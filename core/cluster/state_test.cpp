@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/cluster/placement.hpp"
 
 namespace sd::cluster {
@@ -33,6 +34,21 @@ class ClusterState : public ::testing::Test {
     return out;
   }
 };
+
+TEST_F(ClusterState, ALateCopyOfACommandThatOvertookAnotherHasNoEffect) {
+  expect_only_bug_breaks(SimBug::forget_newer_outcome, [&] {
+    state = {};
+    state.level = operations_level;
+    run(SetGrace{2}, 1, 2);
+    run(SetGrace{1}, 1, 1);
+    for (std::uint32_t number = 3; number < 200; ++number) {
+      run(SetGrace{number}, 1, number);
+      run(SetGrace{2}, 1, 2);
+      if (state.grace_ms != number) return false;
+    }
+    return true;
+  });
+}
 
 TEST_F(ClusterState, EachChangeOfTheRingIsOneEpoch) {
   three_nodes();
