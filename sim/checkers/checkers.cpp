@@ -95,6 +95,15 @@ void Checkers::follow_leader(const NodeMachine& machine, Seen& seen) {
   world_.stir_guests();
 }
 
+// Peers tell by the incarnation whether a node has lost its page cache.
+void Checkers::check_boot(const NodeMachine& machine) {
+  const NodeStatus status = machine.node()->status(machine.local_time());
+  const std::pair now(std::uint64_t{machine.options().boot}, status.incarnation);
+  const auto [boot, incarnation] = std::exchange(boots_.try_emplace(machine.standing().id, now).first->second, now);
+  if (boot != now.first && of_one_boot(incarnation, now.second))
+    world_.fail(Violation::Class::durability, machine.name() + " hides a power loss behind its incarnation");
+}
+
 void Checkers::expect(Violation::Class kind, const std::string& broken) {
   if (!broken.empty()) world_.fail(kind, broken);
 }
@@ -202,6 +211,7 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
 #endif
   seen.term = status.term;
   seen.commit = status.commit_index;
+  if (status.serving && !std::exchange(seen.has_served, true) && !world_.config.scripted) check_boot(machine);
   check_one_server(machine, status);
   if (seen.applied < newest_.applied) expect(Violation::Class::safety, check_lease(machine, newest_));
   if (!status.leader) return;

@@ -48,6 +48,8 @@ class Checkers {
   std::uint64_t lost_through(const std::string& disk) const;
   // The least that a running node has applied of the log.
   std::uint64_t oldest_index() const;
+  // That any node has had; empty in scripted runs.
+  const cluster::State& newest() const { return newest_; }
 
   FloorChecker floor;
 
@@ -56,11 +58,13 @@ class Checkers {
     std::uint64_t applied = 0, term = 0, commit = 0;
     std::uint64_t led_term = 0, led_commit = 0;  // when it was last seen as the leader
     std::uint32_t incarnation = 0;
+    bool has_served = false;
   };
   struct AtIndex {
     std::uint64_t digest = 0;
     std::uint32_t node = 0;
   };
+  void check_boot(const NodeMachine& machine);
   void check_state(const NodeMachine& machine, Seen& seen);
   void on_newest_state(const NodeMachine& machine);
   void follow_leader(const NodeMachine& machine, Seen& seen);
@@ -70,8 +74,9 @@ class Checkers {
 
   World& world_;
   std::vector<Seen> seen_;
-  std::map<std::uint64_t, AtIndex> states_;         // by applied index
-  std::map<std::uint64_t, std::uint32_t> leaders_;  // by term
+  std::map<std::uint64_t, AtIndex> states_;                        // by applied index
+  std::map<std::uint64_t, std::uint32_t> leaders_;                 // by term
+  std::map<NodeId, std::pair<std::uint64_t, Incarnation>> boots_;  // of the last process that served
   std::map<std::string, std::uint64_t> owner_indices_, lost_through_;
   cluster::State newest_;       // that any node has had; not kept in scripted runs
   std::uint64_t appended_ = 0;  // the highest log index that any node has had

@@ -81,6 +81,10 @@ std::string check_members(const cluster::State& before, const cluster::State& af
     const std::string name = "the member at " + to_string(was.address);
     if (member && after.level > before.level && member->newest < after.level)
       return "the level is raised beyond " + name;
+    // A node that was forgotten may begin again with the id of its certificate.
+    if (member && member->incarnation != was.incarnation && starts_of(member->incarnation) > 1 &&
+        starts_of(member->incarnation) <= starts_of(was.incarnation))
+      return name + " is admitted with a drive from before its last start";
     if ((!member || after.is_drained(id)) && may_hold_unrecovered_writes(after, id))
       return name + " counts as emptied before its writes are recovered";
   }

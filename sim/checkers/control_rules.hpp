@@ -23,8 +23,9 @@ std::string check_admissions(const NodeMachine& leader, std::uint64_t appended, 
 // No shard serves once any node has applied the removal of its process.
 std::string check_lease(const NodeMachine& machine, const cluster::State& newest);
 
-// Each member can do the cluster's level, and none that recovery may need is called drained, or is forgotten. The loss
-// of an owner makes its pool unclean, since its writes may have reached only some replicas.
+// Each member can do the cluster's level, and none goes back to an earlier start. None that recovery may need is called
+// drained, or is forgotten. The loss of an owner makes its pool unclean, since its writes may have reached only some
+// replicas.
 std::string check_members(const cluster::State& before, const cluster::State& after);
 
 }  // namespace sd::sim

@@ -125,6 +125,8 @@ void Guest::connect() {
   options.position = true;
   if (session_.position != 0) options.resume = session_.position;
   gateway_boot_ = world_.nodes[gateway_]->options().boot;
+  process_at_connect_ = world_.nodes[gateway_]->incarnations();
+  log_at_connect_ = world_.checkers->newest().applied;
   client_ = std::make_unique<nbd::Client>(options, world_.pool);
   stream_ = ++last_stream_;
   connecting_since_ = world_.now;
@@ -511,6 +513,15 @@ void Guest::complete(nbd::Completion& completion) {
   }
 }
 
+// A VDI may have been deleted, resized or rolled back through another node just before the guest connected.
+void Guest::check_export_is_current() {
+  const NodeMachine& gateway = *world_.nodes[gateway_];
+  if (!gateway.running() || gateway.incarnations() != process_at_connect_) return;
+  const cluster::State& state = gateway.node()->state();
+  if (state.applied < log_at_connect_ && state.replaced_log == world_.checkers->newest().replaced_log)
+    world_.fail(Violation::Class::safety, name_ + " is shown a VDI by a node that lags behind the log");
+}
+
 void Guest::take(nbd::ClientEffects& effects) {
   for (nbd::Completion& completion : effects.completions) complete(completion);
   const bool ended = effects.failed.has_value();
@@ -518,6 +529,7 @@ void Guest::take(nbd::ClientEffects& effects) {
   const bool ready = effects.ready.has_value();
   if (ready && !model_->has_been(effects.ready->size / sector_size))
     world_.fail(Violation::Class::safety, name_ + " is shown a disk of another size");
+  if (ready && !vhost_) check_export_is_current();
   if (ready && vm_.standing == Vm::Standing::fenced && vm_.fenced_at < stream_)
     world_.fail(Violation::Class::safety, name_ + " was replaced, and has attached " + export_name_ + " again");
   if (ready && session_.position == 0) begin_session(effects.ready->position);

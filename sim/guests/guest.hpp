@@ -176,6 +176,7 @@ class Guest final : public Host {
   Task draw_task();
   Task draw_large_trim(const Region& region);
   void take(nbd::ClientEffects& effects);
+  void check_export_is_current();
   void complete(nbd::Completion& completion);
   void on_promise(const Op& op);
   void wake(Time at);
@@ -196,6 +197,8 @@ class Guest final : public Host {
   std::unique_ptr<VhostVm> vhost_;  // instead of client_
   bool host_lost_power_ = false;
   std::uint64_t gateway_boot_ = 0;  // when it connected
+  std::uint64_t log_at_connect_ = 0;
+  std::uint32_t process_at_connect_ = 0;  // of its gateway
   Session session_;
   nbd::ClientEffects effects_;
   StreamId stream_ = 0;  // 0: not connected
