@@ -7,6 +7,7 @@
 #include "apps/sim_runs/words.hpp"
 #include "cluster_simulator.hpp"
 #include "sim/words.hpp"
+#include "steering.hpp"
 
 namespace sd::sim {
 
@@ -18,7 +19,8 @@ using options::Misuse;
 struct Raw {
   std::uint64_t seed = 0;
   std::string range, bugs, replay_file;
-  bool cluster = false, protection = false, disasters = false, io_path = false, common = false;
+  bool cluster = false, protection = false, disasters = false, io_path = false, store = false, cluster_log = false,
+       common = false;
 };
 
 void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
@@ -29,6 +31,8 @@ void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
   app.flag("--protection", raw.protection, "run two clusters with a mirror, groups, schedules and the trash");
   app.flag("--disasters", raw.disasters, "exceed the redundancy, and let an operator follow the advice");
   app.flag("--io-path", raw.io_path, "run only the I/O path, and reorder, lose and repeat single messages");
+  app.flag("--store", raw.store, "run one store, with crashes, failing syncs and stray writes");
+  app.flag("--cluster-log", raw.cluster_log, "run only the replicated state, with random and late commands");
   app.option("--soak", args.soak_time,
              "run new seeds for this long (90s, 30m, 8h) and save each failure; --seed gives the "
              "first")
@@ -77,7 +81,7 @@ void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
       "datagrams, "
       "extents, upgrade, upgrade_from, pools; faults=a,b or none; FAULT=1 or 0; mix=a,b; aims=a,b. With --protection: "
       "faults, "
-      "chaos_ms, and SWITCH=1 or 0. With --disasters or --io-path: SWITCH=1 or 0");
+      "chaos_ms, and SWITCH=1 or 0. With other simulators: SWITCH=1 or 0");
 }
 
 void declare_search(options::CommandLine& app, Arguments& args) {
@@ -95,7 +99,9 @@ void choose_simulator(const Raw& raw, Arguments& args) {
   for (const auto& [given, id] : {std::pair{raw.cluster, SimulatorId::cluster},
                                   {raw.protection, SimulatorId::protection},
                                   {raw.disasters, SimulatorId::disasters},
-                                  {raw.io_path, SimulatorId::io_path}}) {
+                                  {raw.io_path, SimulatorId::io_path},
+                                  {raw.store, SimulatorId::store},
+                                  {raw.cluster_log, SimulatorId::cluster_log}}) {
     if (given && args.named_simulator) throw Misuse("choose one simulator");
     if (given) args.named_simulator = args.batch.simulator = id;
   }
@@ -153,7 +159,7 @@ void check_combination(const Arguments& args) {
       {!one_cluster && (args.pairs || has_decisions),
        "only the simulator of one cluster takes decision files or --pairs"},
       {args.probes && !one_cluster && simulator != SimulatorId::protection, "this simulator takes no --probes"},
-      {args.bugs && simulator == SimulatorId::io_path, "--io-path takes --bug or --measure, but not --bugs"},
+      {args.bugs && steered_bugs(args.batch).empty(), "this simulator takes --bug or --measure, but not --bugs"},
       {has_decisions && !args.batch.branches.empty(), "a run with branches takes no decision files"},
       {(args.keep || args.shrink) && (args.seeds || soaks || hunts || measures),
        "--keep and --shrink take one run: give --seed or --replay"},

@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "memory_archive.hpp"
+#include "sim/cluster_log/run.hpp"
 #include "sim/disasters/run.hpp"
 #include "sim/io_path/run.hpp"
 #include "sim/protection/run.hpp"
+#include "sim/store/run.hpp"
 #include "sim/words.hpp"
 
 namespace sd::sim {
@@ -43,13 +45,17 @@ SimulatorInfo::Switches switches(std::uint64_t seed, const Words& words) {
 }
 
 constexpr SimulatorInfo rows[] = {
-    {SimulatorId::cluster, "cluster", 48, run_seed, check_cluster_words, describe_cluster, nullptr},
-    {SimulatorId::protection, "protection", 15, with_archive<protection::run_seed>, protection::check_words,
+    {SimulatorId::cluster, "cluster", 45, run_seed, check_cluster_words, describe_cluster, nullptr},
+    {SimulatorId::protection, "protection", 10, with_archive<protection::run_seed>, protection::check_words,
      describe_plan<protection::plan_of>, switches<protection::plan_of>},
     {SimulatorId::disasters, "disasters", 12, with_archive<disasters::run_seed>, disasters::check_words,
      describe_plan<disasters::plan_of>, switches<disasters::plan_of>},
     {SimulatorId::io_path, "io-path", 25, io_path::run_seed, io_path::check_words, describe_plan<io_path::plan_of>,
      switches<io_path::plan_of>},
+    {SimulatorId::store, "store", 3, store::run_seed, store::check_words, describe_plan<store::plan_of>,
+     switches<store::plan_of>},
+    {SimulatorId::cluster_log, "cluster-log", 5, cluster_log::run_seed, cluster_log::check_words,
+     describe_plan<cluster_log::plan_of>, switches<cluster_log::plan_of>},
 };
 
 }  // namespace simulator_table

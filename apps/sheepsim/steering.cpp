@@ -182,7 +182,7 @@ Table of(SimulatorId simulator) {
     case SimulatorId::cluster: return {small_cluster, of_one_cluster};
     case SimulatorId::protection: return {small_pair, of_two_clusters};
     case SimulatorId::disasters: return {small_disaster, of_disasters};
-    case SimulatorId::io_path: break;  // its unit tests plant its bugs
+    default: break;  // unit tests plant the bugs of the others
   }
   return {};
 }

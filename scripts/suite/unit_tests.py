@@ -22,9 +22,9 @@ def gtest_without(names: list[str]) -> str:
 
 # These take seconds each, so they are not part of their program's step.
 SLOW = """
-    AddedNode. ColdStart. DailySnapshots. Datagrams. Evil.OneLiar FairShares. IoPathSeeds.
-    Flush.DoesNotSucceed LostBlock.Stays LostIndex.IsRebuiltOver PlantedBugs. Pools.ANodeIsSlow Ranges.Garbage Scale.
-    TrimmedObject.LeavesNoEntry Words.SwitchEvery LossCost.
+    AddedNode. ClusterLogSeeds. ColdStart. DailySnapshots. Datagrams. Evil.OneLiar FairShares.
+    IoPathSeeds. Flush.DoesNotSucceed LostBlock.Stays LostIndex.IsRebuiltOver PlantedBugs. Pools.ANodeIsSlow
+    Ranges.Garbage Scale. TrimmedObject.LeavesNoEntry Words.SwitchEvery LossCost.
     AnyStoreCrash. ExtentAgeing. ExtentCounts. ExtentGrowth. StoreCrash. Conversion.KeepsWhat RaftChaos.
     RaftBugDeathTest.
     ArchiveChains. ArchiveHistory. BackupChain. BucketArchive.ALostReply DamagedBucket. PatchChains. Patches.Mix

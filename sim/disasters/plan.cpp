@@ -6,52 +6,34 @@
 namespace sd::sim::disasters {
 namespace planning {
 
-struct Switch {
-  std::string_view name;
-  bool Plan::* field;
-  std::uint32_t percent;
-};
-
-constexpr std::array switches{Switch{"coded", &Plan::coded, 35},
-                              Switch{"drives", &Plan::drives, 50},
-                              Switch{"extents", &Plan::extents, 40},
-                              Switch{"shards", &Plan::shards, 15},
-                              Switch{"snapshots", &Plan::snapshots, 50},
-                              Switch{"conversions", &Plan::conversions, 20},
-                              Switch{"full_drives", &Plan::full_drives, 30},
-                              Switch{"restarts", &Plan::restarts, 40},
-                              Switch{"majority", &Plan::majority, 25},
-                              Switch{"directories", &Plan::directories, 12},
-                              Switch{"returns", &Plan::returns, 70},
-                              Switch{"twice", &Plan::twice, 30},
-                              Switch{"hasty", &Plan::hasty, 70},
-                              Switch{"huge", &Plan::huge, 5},
-                              Switch{"trims", &Plan::trims, 35},
-                              Switch{"mirror", &Plan::mirror, 8}};
-
-std::string word_of(const Switch& each, bool on) { return std::string(each.name) + (on ? "=1" : "=0"); }
+using Row = Switch<Plan>;
+constexpr std::array rows{Row{"coded", &Plan::coded, 35},
+                          Row{"drives", &Plan::drives, 50},
+                          Row{"extents", &Plan::extents, 40},
+                          Row{"shards", &Plan::shards, 15},
+                          Row{"snapshots", &Plan::snapshots, 50},
+                          Row{"conversions", &Plan::conversions, 20},
+                          Row{"full_drives", &Plan::full_drives, 30},
+                          Row{"restarts", &Plan::restarts, 40},
+                          Row{"majority", &Plan::majority, 25},
+                          Row{"directories", &Plan::directories, 12},
+                          Row{"returns", &Plan::returns, 70},
+                          Row{"twice", &Plan::twice, 30},
+                          Row{"hasty", &Plan::hasty, 70},
+                          Row{"huge", &Plan::huge, 5},
+                          Row{"trims", &Plan::trims, 35},
+                          Row{"mirror", &Plan::mirror, 8}};
+constexpr Switches<Plan> switches{rows};
 
 }  // namespace planning
 
-std::string check_words(const Words& words) {
-  for (const std::string& word : words)
-    if (std::ranges::none_of(planning::switches, [&](const auto& each) {
-          return word == word_of(each, false) || word == word_of(each, true);
-        }))
-      return "not understood: " + word;
-  return {};
-}
+std::string check_words(const Words& words) { return planning::switches.check(words); }
 
 Plan draw_plan(Decisions& decisions, const Words& words) {
   const auto below = [&](std::uint32_t bound) {
     return static_cast<std::uint32_t>(decisions.choose(Site::operate, bound));
   };
-  Plan plan;
-  for (const planning::Switch& each : planning::switches) {
-    plan.*each.field = below(100) < each.percent;
-    for (const std::string& word : words)
-      if (word == word_of(each, false) || word == word_of(each, true)) plan.*each.field = word.back() == '1';
-  }
+  Plan plan = planning::switches.draw(below, words);
   plan.huge = plan.huge && !plan.mirror && !plan.conversions;
   plan.objects = plan.mirror ? 3 + below(2) : 4 + below(5);
   Config& config = plan.cluster;
@@ -76,20 +58,14 @@ Plan draw_plan(Decisions& decisions, const Words& words) {
   return plan;
 }
 
-std::vector<std::pair<std::string, bool>> switches_of(const Plan& plan) {
-  std::vector<std::pair<std::string, bool>> all;
-  all.reserve(planning::switches.size());
-  for (const planning::Switch& each : planning::switches) all.emplace_back(each.name, plan.*each.field);
-  return all;
-}
+std::vector<std::pair<std::string, bool>> switches_of(const Plan& plan) { return planning::switches.values(plan); }
 
 std::string to_text(const Plan& plan) {
   const Config& config = plan.cluster;
-  std::string text = std::to_string(config.nodes) + " nodes with " + std::to_string(config.disks) + " drives, " +
-                     std::to_string(config.data_strips) + ":" + std::to_string(config.copies - 1) + ", grace " +
-                     std::to_string(config.grace_ms) + " ms:";
-  for (const planning::Switch& each : planning::switches) text += " " + word_of(each, plan.*each.field);
-  return text;
+  const std::string text = std::to_string(config.nodes) + " nodes with " + std::to_string(config.disks) + " drives, " +
+                           std::to_string(config.data_strips) + ":" + std::to_string(config.copies - 1) + ", grace " +
+                           std::to_string(config.grace_ms) + " ms:";
+  return text + planning::switches.text(plan);
 }
 
 }  // namespace sd::sim::disasters

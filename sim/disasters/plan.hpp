@@ -8,10 +8,9 @@
 
 #include "sim/config.hpp"
 #include "sim/decision_log.hpp"
+#include "sim/switches.hpp"
 
 namespace sd::sim::disasters {
-
-using Words = std::vector<std::string>;
 
 struct Plan {
   Config cluster;

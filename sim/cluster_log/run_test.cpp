@@ -1,0 +1,81 @@
+#include "sim/cluster_log/run.hpp"
+
+#include <gtest/gtest.h>
+
+#include "core/base/planted_bug_test.hpp"
+
+namespace sd::sim::cluster_log::run_test {
+
+TEST(ClusterLogSeeds, KeepAllRulesAndMostCommandsAreAccepted) {
+  constexpr std::uint64_t seeds = 5;
+  Report sum;
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    const Report report = run_seed(seed, {});
+    ASSERT_EQ(report.what, "") << "seed " << seed;
+    sum.operations += report.operations;
+    sum.errors += report.errors;
+  }
+  EXPECT_GT(sum.operations, 200 * seeds);
+  EXPECT_LT(sum.errors, sum.operations / 2);
+}
+
+TEST(ClusterLogSeeds, AreTheSameWithATrace) {
+  struct Lines : TraceSink {
+    void line(Time /*at*/, std::string_view /*lane*/, std::string_view text) override { all += text; }
+    std::string all;
+  } lines;
+  const std::uint64_t hash = run_seed(2, {}).hash;
+  EXPECT_EQ(run_seed(2, {}, &lines).hash, hash);
+  EXPECT_TRUE(lines.all.contains(": CreateVdi ok"));
+  EXPECT_NE(run_seed(3, {}).hash, hash);
+}
+
+TEST(ClusterLogWords, WinOverTheSeed) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    const Plan plan = plan_of(seed, {"mirror=1", "locks=0"});
+    EXPECT_TRUE(plan.mirror && !plan.locks);
+  }
+  EXPECT_EQ(run_seed(1, {"mirror=2"}).outcome, Outcome::usage);
+}
+
+// Whether a bug is found does not depend on sanitizers, and they make the search slow.
+#if defined(SD_SIM_BUGS) && defined(NDEBUG)
+TEST(ClusterLogSeeds, CatchPlantedBugs) {
+  const std::vector<RecordedBug> bugs{{SimBug::absent_node_vouches, 1},
+                                      {SimBug::backup_waits_for_ever, 1},
+                                      {SimBug::conversion_drops_loss, 1},
+                                      {SimBug::count_nodes_as_zones, 10},
+                                      {SimBug::forget_early, 124},
+                                      {SimBug::forget_fenced_holder, 3},
+                                      {SimBug::full_journal_stays_in, 11},
+                                      {SimBug::mirror_hands_over_damage, 20},
+                                      {SimBug::mirror_loses_last_writes, 14},
+                                      {SimBug::mirror_resumes_after_erase, 4},
+                                      {SimBug::move_across_cancel, 90},
+                                      {SimBug::move_in_any_generation, 55},
+                                      {SimBug::name_taken_twice, 3},
+                                      {SimBug::no_readmission_backoff, 50},
+                                      {SimBug::old_log_is_current, 1},
+                                      {SimBug::owner_loss_concerns_no_pool, 6},
+                                      {SimBug::pool_default_takes_all, 7},
+                                      {SimBug::pool_forgets_old_layout, 33},
+                                      {SimBug::pool_ignores_quota, 10},
+                                      {SimBug::raise_without_absent, 4},
+                                      {SimBug::reconnect_without_barrier, 3},
+                                      {SimBug::register_after_unregister, 62},
+                                      {SimBug::restart_keeps_error, 10},
+                                      {SimBug::schedule_prunes_by_wall_clock, 1},
+                                      {SimBug::schedule_runs_twice, 1},
+                                      {SimBug::sideline_last_copy, 11},
+                                      {SimBug::snapshots_never_change, 1},
+                                      {SimBug::trash_by_wall_clock, 1},
+                                      {SimBug::unregister_without_barrier, 38},
+                                      {SimBug::safety_ignores_minimum, 24},
+                                      {SimBug::forget_newer_outcome, 52},
+                                      {SimBug::lost_epoch_keeps_layout, 80}};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run_seed(seed, {}).outcome != Outcome::ok; });
+}
+#endif
+
+}  // namespace sd::sim::cluster_log::run_test
