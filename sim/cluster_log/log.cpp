@@ -26,11 +26,11 @@ void Log::apply_now(cluster::CommandBody body) { apply(proposal_of(std::move(bod
 
 void Log::propose(cluster::CommandBody body) {
   const Proposal proposal = proposal_of(std::move(body));
-  // Below operations_level a copy that is 64 commands late can take effect again.
-  const std::uint64_t latest_copy = state_.level >= operations_level ? 120 : 10;
   const std::uint64_t delay = context_.one_in(4) ? context_.below(1U << context_.below(6)) : 0;
   in_flight_.emplace(steps_ + delay, proposal);
-  if (context_.one_in(8)) in_flight_.emplace(steps_ + delay + context_.below(latest_copy), proposal);
+  // Below operations_level a copy that is 64 commands late can take effect again.
+  if (state_.level >= operations_level && context_.one_in(8))
+    in_flight_.emplace(steps_ + delay + context_.below(120), proposal);
 }
 
 void Log::step() {

@@ -13,12 +13,16 @@ static SetMirror settings_with(std::uint64_t new_id, Group vdis) {
 }
 
 void MirrorAgent::create() {
-  for (const auto& [name, vid] : own_.state().live_disks()) return own_.apply_now(settings_with(1, {{}, {{name}}}));
+  for (const auto& [name, vid] : own_.state().live_disks())
+    return own_.apply_now(settings_with(context_.random.next() | 1, {{}, {{name}}}));
 }
 
 void MirrorAgent::step() {
   const Mirror *mirror = find_mirror(own_.state(), mirror_name), *other = find_mirror(peer_.state(), mirror_name);
   if (!mirror) return;
+  // A new mirror has the name of one that was deleted on one side only.
+  if (other && other->id != mirror->id)
+    return peer_.propose(ControlMirror{{mirror_name}, ControlMirror::Action::remove, true});
   if (other) context_.fail(compare(*mirror, *other));
   if (context_.one_in(12)) operate(*mirror);
   if (!mirror->sends() || context_.one_in(2)) return;
@@ -39,6 +43,7 @@ void MirrorAgent::operate(const Mirror& mirror) {
   using enum ControlMirror::Action;
   const VdiName name{mirror_name};
   if (mirror.remote.name.empty()) return own_.propose(settings_with(0, {}));
+  if (context_.one_in(40)) return own_.propose(ControlMirror{name, remove, true});
   if (mirror.promotable) return own_.propose(ControlMirror{name, promote, mirror.is_damaged()});
   if (mirror.split()) return own_.propose(ControlMirror{name, demote, true});
   const auto& vdis = own_.state().live_disks();
@@ -51,12 +56,19 @@ void MirrorAgent::operate(const Mirror& mirror) {
   if (context_.one_in(3)) return own_.propose(ControlMirror{name, demote});
   if (context_.one_in(2)) return own_.propose(ControlMirror{name, sync, context_.one_in(2)});
   Group members{{}, {{vdi}}};
+  if (own_.state().groups.contains("g") && context_.one_in(2)) return own_.propose(settings_with(0, {"g"}));
+  if (mirror.peer.cluster != 0 && !find_mirror(peer_.state(), mirror_name)) {
+    SetMirror forget = settings_with(0, {});
+    forget.forget_peer = true;
+    return own_.propose(forget);
+  }
   if (!has_member(mirror, vdi)) members.members.push_back(mirror.vdis.members.front());
   if (context_.one_in(2)) own_.propose(settings_with(0, members));
 }
 
 void MirrorAgent::begin_transfer(const Mirror& mirror, const MirrorCut& cut) {
-  MirrorManifest manifest{{mirror.name}, {}, mirror.id, mirror.term, cut.serial, mirror.current, cut.at.wall_s};
+  MirrorManifest manifest{{mirror.name}, {mirror.vdis.name}, mirror.id,    mirror.term,
+                          cut.serial,    mirror.current,     cut.at.wall_s};
   manifest.is_final = mirror.role == MirrorRole::demoting && &cut == &mirror.cuts.back();
   for (const auto& [name] : mirror.vdis.members)
     if (const Vdi* snapshot = snapshot_in_cut(own_.state(), name, cut.serial))

@@ -1,6 +1,7 @@
 #include "sim/cluster_log/run.hpp"
 
 #include "sim/branching.hpp"
+#include "sim/cluster_log/cleanup.hpp"
 #include "sim/cluster_log/mirror_agent.hpp"
 #include "sim/cluster_log/proposer.hpp"
 
@@ -33,6 +34,7 @@ static void run_steps(Context& context) {
     }
     context.hash.end_step({.at = milliseconds(step), .input = "step"});
   }
+  for (Side* side : {&first, &second}) context.fail(delete_everything(side->log));
 }
 
 Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {

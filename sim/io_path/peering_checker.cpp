@@ -12,6 +12,10 @@ static bool is_record(const peer::ObjectRequest& request) {
   return request.op == ObjectOp::write && request.length == 0 && request.origin == Origin{};
 }
 
+static std::uint64_t history_start(const Host& owner, Oid oid) {
+  return cluster::clean_period(owner.state, cluster::default_pool, ObjectRange::of(oid));
+}
+
 // What the replies of one peering prove.
 class PeeringChecker::Evidence {
  public:
@@ -198,6 +202,7 @@ std::string PeeringChecker::decide(const Host& owner, Peering& peering, const pe
                          : is_change(request)         ? request.previous
                                                       : request.version;
   peering.winner = winner;
+  peering.history_start = history_start(owner, request.oid);
   peering.needs_record = evidence.can_change(winner);
   const Evidence::Coverage coverage = evidence.coverage(winner);
   peering.outwaited = coverage == Evidence::Coverage::after_timeout;
@@ -235,7 +240,10 @@ std::string PeeringChecker::check_step(const Host& owner, Peering& peering, Node
       peering.lack_flushed_record.insert(to);
   } else if (is_change(request) || request.op == ObjectOp::read) {
     if (peering.needs_record) return "does not record a decision that a later reply can change";
-    if (!peering.lack_flushed_record.empty()) return "does not flush a decision that a power loss must not undo";
+    // A clean mark supersedes the writes of absent replicas too.
+    const bool is_marked = peering.outwaited && history_start(owner, request.oid) != peering.history_start;
+    if (!peering.lack_flushed_record.empty() && !is_marked)
+      return "does not flush a decision that a power loss must not undo";
   }
   return "";
 }

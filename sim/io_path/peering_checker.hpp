@@ -18,7 +18,7 @@ class PeeringChecker final : public Observer {
 
  private:
   struct Peering {
-    std::uint64_t generation = 0, query = 0;
+    std::uint64_t generation = 0, query = 0, history_start = 0;
     std::map<NodeId, peer::ObjectReply> replies{};
     std::optional<Version> winner{};  // once a request has shown it
     bool needs_record = false, outwaited = false;

@@ -107,6 +107,9 @@ void RetryChecker::check_horizon(const cluster::State& state, Vid vid) {
 }
 
 void RetryChecker::expect_no_retries(const cluster::State& state, Oid oid, const char* step) {
+  // A retry to a deleted VDI fails.
+  const cluster::Vdi* entry = state.find(oid.vid());
+  if (entry && entry->frozen_from != 0 && !state.known(entry->frozen_from)) return;
   for (const Change& change : objects_[oid].changes)
     if (needs_record(state, oid, change.origin))
       context_.fail(std::string(step) + " discards a record of " + to_string(oid) +
