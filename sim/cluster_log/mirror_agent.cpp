@@ -91,7 +91,9 @@ void MirrorAgent::send_object(const MirrorTransfer& transfer) {
   if (!source || !peer_.state().is_up(staging.owner)) return;
   if (context_.one_in(8)) return peer_.propose(EraseInTransfer{{mirror_name}, ticket_});
   // Another VDI as the seed only saves bytes: this agent sends every object of a VDI without a base.
-  if (object == 0 && position > 0 && context_.one_in(3))
+  const bool is_new =
+      std::exchange(sending_, {ticket_, transfer.progress.objects}) != std::pair(ticket_, transfer.progress.objects);
+  if (is_new && object == 0 && position > 0 && context_.one_in(2))
     return peer_.apply_now(SeedTransfer{{mirror_name}, ticket_, transfer.progress.objects, {manifest.vdis[0].name}});
   const std::uint64_t value = own_.contents.read(own_.state(), *source).at(object);
   const bool is_unchanged = vdi.incremental && base && own_.contents.read(own_.state(), *base).at(object) == value;

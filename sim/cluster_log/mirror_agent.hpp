@@ -20,6 +20,7 @@ class MirrorAgent {
   Context& context_;
   Log &own_, &peer_;
   std::uint64_t ticket_ = 0;
+  std::pair<std::uint64_t, std::uint64_t> sending_;  // ticket and object
 };
 
 }  // namespace sd::sim::cluster_log

@@ -25,7 +25,7 @@ TEST(ClusterLogSeeds, AreTheSameWithATrace) {
     std::string all;
   } lines;
   const std::uint64_t hash = run_seed(2, {}).hash;
-  EXPECT_EQ(run_seed(2, {}, &lines).hash, hash);
+  EXPECT_EQ(cluster_log::run_seed(2, {}, &lines).hash, hash);
   EXPECT_TRUE(lines.all.contains(": CreateVdi ok"));
   EXPECT_NE(run_seed(3, {}).hash, hash);
 }
@@ -45,33 +45,33 @@ TEST(ClusterLogSeeds, CatchPlantedBugs) {
                                       {SimBug::backup_waits_for_ever, 1},
                                       {SimBug::conversion_drops_loss, 1},
                                       {SimBug::count_nodes_as_zones, 10},
-                                      {SimBug::forget_early, 124},
+                                      {SimBug::forget_early, 34},
                                       {SimBug::forget_fenced_holder, 3},
                                       {SimBug::full_journal_stays_in, 11},
-                                      {SimBug::mirror_hands_over_damage, 20},
-                                      {SimBug::mirror_loses_last_writes, 14},
+                                      {SimBug::mirror_hands_over_damage, 4},
+                                      {SimBug::mirror_loses_last_writes, 11},
                                       {SimBug::mirror_resumes_after_erase, 4},
-                                      {SimBug::move_across_cancel, 90},
-                                      {SimBug::move_in_any_generation, 55},
+                                      {SimBug::move_across_cancel, 169},
+                                      {SimBug::move_in_any_generation, 187},
                                       {SimBug::name_taken_twice, 3},
-                                      {SimBug::no_readmission_backoff, 50},
+                                      {SimBug::no_readmission_backoff, 61},
                                       {SimBug::old_log_is_current, 1},
                                       {SimBug::owner_loss_concerns_no_pool, 6},
-                                      {SimBug::pool_default_takes_all, 7},
+                                      {SimBug::pool_default_takes_all, 13},
                                       {SimBug::pool_forgets_old_layout, 33},
                                       {SimBug::pool_ignores_quota, 10},
-                                      {SimBug::raise_without_absent, 4},
+                                      {SimBug::raise_without_absent, 75},
                                       {SimBug::reconnect_without_barrier, 3},
-                                      {SimBug::register_after_unregister, 62},
-                                      {SimBug::restart_keeps_error, 10},
+                                      {SimBug::register_after_unregister, 4},
+                                      {SimBug::restart_keeps_error, 11},
                                       {SimBug::schedule_prunes_by_wall_clock, 1},
-                                      {SimBug::schedule_runs_twice, 1},
+                                      {SimBug::schedule_runs_twice, 12},
                                       {SimBug::sideline_last_copy, 11},
                                       {SimBug::snapshots_never_change, 1},
                                       {SimBug::trash_by_wall_clock, 1},
-                                      {SimBug::unregister_without_barrier, 38},
+                                      {SimBug::unregister_without_barrier, 66},
                                       {SimBug::safety_ignores_minimum, 24},
-                                      {SimBug::forget_newer_outcome, 52},
+                                      {SimBug::forget_newer_outcome, 152},
                                       {SimBug::lost_epoch_keeps_layout, 80}};
   for (const RecordedBug& bug : bugs)
     expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run_seed(seed, {}).outcome != Outcome::ok; });

@@ -188,8 +188,8 @@ void PeeringChecker::on_sent(const Host& from, const Packet& packet) {
   const ObjectOp op = request->op;
   if (!is_change(*request) && op != ObjectOp::read && op != ObjectOp::pull && op != ObjectOp::exclude && !request->drop)
     return;
-  // While a full replica keeps a peering from ending, reads go on by the last decision.
-  if (op == ObjectOp::read && has_refused_writes_) return;
+  // An empty read returns no data. While a full replica keeps a peering from ending, reads go on by the last decision.
+  if (op == ObjectOp::read && (request->length == 0 || has_refused_writes_)) return;
   std::string wrong = at->second.winner ? "" : decide(from, at->second, *request);
   if (wrong.empty()) wrong = check_step(from, at->second, packet.to, *request);
   if (!wrong.empty()) context_.fail("peering " + wrong + ": " + describe(packet), Violation::Class::durability);

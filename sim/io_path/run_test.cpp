@@ -62,19 +62,19 @@ TEST(IoPathWords, WinOverTheSeedUnlessTheyConflict) {
 TEST(IoPathSeeds, CatchPlantedBugs) {
   const RecordedBug bugs[] = {{SimBug::ack_before_all_members, 1},
                               {SimBug::skip_flush, 1},
-                              {SimBug::skip_checksum, 3},
+                              {SimBug::skip_checksum, 60},
                               {SimBug::skip_peering, 1},
-                              {SimBug::accept_version_gap, 1},
+                              {SimBug::accept_version_gap, 4},
                               {SimBug::journal_skip_replay, 1},
                               {SimBug::apply_before_sync, 1},
                               {SimBug::trim_keeps_data, 1},
                               {SimBug::lose_index_entry, 1},
                               {SimBug::flush_one_member, 1},
                               {SimBug::delta_keeps_all, 1},
-                              {SimBug::keep_abandoned, 91},
-                              {SimBug::forward_with_fewer, 10},
+                              {SimBug::keep_abandoned, 4},
+                              {SimBug::forward_with_fewer, 9},
                               {SimBug::settle_before_flush, 3},
-                              {SimBug::stale_parity, 82},
+                              {SimBug::stale_parity, 20},
                               {SimBug::one_strip_for_two, 133},
                               {SimBug::read_past_write, 1},
                               {SimBug::mixed_rows, 20},
@@ -82,28 +82,28 @@ TEST(IoPathSeeds, CatchPlantedBugs) {
                               {SimBug::copy_partly, 1},
                               {SimBug::copy_over_own, 1},
                               {SimBug::release_shared, 1},
-                              {SimBug::punch_seen, 1},
-                              {SimBug::punch_unflushed, 35},
+                              {SimBug::punch_seen, 8},
+                              {SimBug::punch_unflushed, 173},
                               {SimBug::move_before_flush, 8},
                               {SimBug::write_while_moving, 8},
-                              {SimBug::collect_early, 2},
-                              {SimBug::fua_unsynced, 7},
+                              {SimBug::collect_early, 5},
+                              {SimBug::fua_unsynced, 11},
                               {SimBug::ignore_generation, 1},
                               {SimBug::repeat_writes, 9},
-                              {SimBug::never_write_through, 12},
+                              {SimBug::never_write_through, 11},
                               {SimBug::keep_trimmed, 4},
                               {SimBug::overwrite_current_copy, 1},
                               {SimBug::pull_ignores_reserve, 188},
-                              {SimBug::exclusion_looks_interrupted, 107},
-                              {SimBug::read_deleted_snapshot, 35}};
+                              {SimBug::exclusion_looks_interrupted, 11},
+                              {SimBug::read_deleted_snapshot, 1}};
   for (const RecordedBug& bug : bugs)
     expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run(seed).outcome != Outcome::ok; });
 }
 
 TEST(IoPathSeeds, ALostDriveBlocksNoRangeThatWasCleanWithoutIt) {
-  const Words words{"coded=1", "lost_drives=1"};
+  const Words words{"coded=1", "lost_drives=1", "power=1", "all_power=1", "long_absences=1", "drives=0"};
   std::uint64_t last = 0;
-  expect_a_seed_catches({SimBug::restart_renews_drive_loss, 102}, 2000,
+  expect_a_seed_catches({SimBug::restart_renews_drive_loss, 284}, 2000,
                         [&](std::uint64_t seed) { return run(last = seed, words).outcome != Outcome::ok; });
   EXPECT_EQ(run(last, words).what, "");
 }
