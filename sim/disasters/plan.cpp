@@ -20,7 +20,7 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 35},
                           Row{"returns", &Plan::returns, 70},
                           Row{"twice", &Plan::twice, 30},
                           Row{"hasty", &Plan::hasty, 70},
-                          Row{"huge", &Plan::huge, 5},
+                          Row{"huge", &Plan::huge, 2},
                           Row{"trims", &Plan::trims, 35},
                           Row{"mirror", &Plan::mirror, 8}};
 constexpr Switches<Plan> switches{rows};

@@ -99,14 +99,19 @@ bool relabel(Injector& in, FaultClass) {
   return true;
 }
 
-// After a power loss, nodes return at other addresses. Each is told only where the first node is.
+// After a power loss, nodes return at other addresses, and each is told only where one node is. Or they keep their
+// addresses, and are told nothing.
 bool renumber(Injector& in, FaultClass) {
+  const bool all_have_joined = in.world.all_up();  // a new node without a seed would found a cluster
   if (!in.may_lose() || !lose_power_widely(in, FaultClass::power_all)) return false;
+  const bool moves = !all_have_joined || in.choose(3) != 0;
+  NodeMachine& seed = all_have_joined && in.choose(3) != 0 ? *in.world.nodes.back() : in.node(0);
   for (const auto& machine : in.world.nodes) {
-    const Endpoint address = NodeMachine::address_of(machine->id() + max_nodes * static_cast<MachineId>(in.choose(3)));
-    machine->renumber(address,
-                      machine->id() == 0 ? std::vector<Endpoint>{} : std::vector{in.node(0).options().address});
+    const auto shift = max_nodes * static_cast<MachineId>(in.choose(3));
+    machine->renumber(moves ? NodeMachine::address_of(machine->id() + shift) : machine->options().address, {});
   }
+  for (const auto& machine : in.world.nodes)
+    if (moves && machine.get() != &seed) machine->renumber(machine->options().address, {seed.options().address});
   return true;
 }
 

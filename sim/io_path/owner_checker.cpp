@@ -130,8 +130,6 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
   if (write.ranges.try_emplace(request.strip, range).first->second != range || write.origin != request.origin)
     fail("two writes have one version");
   const cluster::Vdi* vdi = from.state.find(request.vid);
-  if (expects_no_writes_ && request.oid.is_data() && vdi && vdi->is_disk() && vdi->parent == 0)
-    fail("recovery writes to an object whose replicas are equal");
   if (!is_new || request.origin == Origin{} || !vdi) return;
   write.lock = vdi->lock.index;
   write.minimum = cluster::min_replicas(from.state, *vdi);

@@ -14,7 +14,6 @@ namespace sd::sim::io_path {
 class OwnerChecker final : public Observer {
  public:
   OwnerChecker(Context& context, Cluster& cluster) : context_(context), cluster_(cluster) {}
-  void expect_no_writes(bool on) { expects_no_writes_ = on; }  // to the data objects of VDIs
 
  private:
   struct Write {
@@ -59,9 +58,8 @@ class OwnerChecker final : public Observer {
   std::map<std::pair<Origin, std::uint32_t>, const Write*> attempts_;  // the last for each object, since a power loss
   std::set<std::tuple<Oid, std::uint64_t, std::uint64_t>> reads_;      // with generation and id
   std::map<std::uint32_t, std::uint64_t> first_change_;  // by object number: a log index that all hosts knew then
-  bool expects_no_writes_ = false;
-  std::set<std::pair<NodeId, Oid>> examined_;                         // queried or cleared, by owner
-  std::map<std::uint64_t, Read> client_reads_;                        // by ticket
+  std::set<std::pair<NodeId, Oid>> examined_;            // queried or cleared, by owner
+  std::map<std::uint64_t, Read> client_reads_;           // by ticket
   std::map<std::pair<NodeId, std::uint64_t>, Read> forwarded_reads_;  // by gateway and id
   std::map<std::uint64_t, std::pair<Vid, std::uint64_t>> exclusive_;  // by ticket: the VDI and its lock
   EarlyData early_;

@@ -28,9 +28,11 @@ void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
   if (arrival.request.op == ObjectOp::pull) note_pull(at, arrival.request);
   if (!may_lower_version(arrival.request)) return;
   Copy& copy = copies_[at.id][arrival.request.oid];
-  const bool was_complete = copy.durable != Version{} || !copy.acknowledged.empty();
   copy = {{}, {}, 0, arrivals_, copy.replacing + 1};
-  if (arrival.request.op == ObjectOp::exclude && was_complete) copy.began_at = at.member.journal_ends();
+  // A second exclusion in one generation has nothing to write.
+  if (arrival.request.op == ObjectOp::exclude &&
+      exclusions_.emplace(at.id, arrival.request.oid, arrival.request.generation).second)
+    copy.began_at = at.member.journal_ends();
 }
 
 void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {

@@ -52,6 +52,7 @@ class ReplicaChecker final : public Observer {
   void fail(const Host& at, const Arrival& arrival, const std::string& what);
 
   Context& context_;
+  std::set<std::tuple<NodeId, Oid, std::uint64_t>> exclusions_;  // with their generation
   std::map<NodeId, std::map<Oid, Copy>> copies_;
   std::map<NodeId, std::map<Oid, Fence>> fences_;
   std::map<NodeId, std::map<Oid, Fetches>> pulls_;

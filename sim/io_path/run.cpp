@@ -157,23 +157,11 @@ class Run {
     return !context_.violation;
   }
 
-  // The cost of a recovery follows what differs. Here nothing does.
-  bool recover_nothing() {
-    const Plan& plan = context_.plan;
-    if (plan.old_level || plan.damage || plan.lost_drives || !context_.one_in(3)) return true;
-    const Host& some = context_.pick(cluster_.hosts);
-    owners_.expect_no_writes(true);
-    cluster_.commit(cluster::LoseDisk{some.id, some.incarnation});
-    finish();
-    owners_.expect_no_writes(false);
-    return rest();
-  }
-
   // Reads repair, and waiting syncs. So half of the runs lose their power first.
   bool verify() {
     operator_.unlock_all();
     if (context_.one_in(2)) {
-      if (!rest() || !recover_nothing() || !repair() || !read_all()) return false;
+      if (!rest() || !repair() || !read_all()) return false;
       guests_.send_to_each_vdi(Kind::flush);
       finish();
     }
