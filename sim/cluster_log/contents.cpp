@@ -78,6 +78,10 @@ std::optional<Contents::Image> Contents::image_of_new(const Step& step, const Vd
 
 std::string Contents::follow(const Step& step) {
   const State& before = step.before;
+  if (const auto* move = step.accepted<cluster::MoveOn>())
+    if (const auto* held = move_in_flight(before, *before.find(move->disk.vid));
+        !held || held->generation != move->generation || held->cancelled != move->cancelled)
+      return "objects move although their owner has let writes to them go on";
   if (const auto* move = step.command.get_if<cluster::MoveOn>())
     std::erase_if(moves_, [&](const auto& each) {
       return each.first == move->disk.vid && each.second.generation == move->generation &&

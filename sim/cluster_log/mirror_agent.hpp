@@ -1,5 +1,5 @@
-// One side's agent and operator of a mirror between two logs. Cuts with one serial must read the same on both sides, and
-// so must the VDIs after an orderly switch-over.
+// One side's agent and operator of a mirror between two logs. Cuts with one serial must read the same on both sides,
+// and so must the VDIs after an orderly switch-over.
 #pragma once
 #include "sim/cluster_log/log.hpp"
 
