@@ -74,6 +74,7 @@
   X(placed_unsynced, "a flush does not sync what was written straight to object files")                               \
   X(place_unannounced, "a new object's file is written before the journal says that there may be one")                \
   X(believe_placed, "a store that starts does not look whether what was written straight to object files is there")   \
+  X(replay_forgets_checks, "an interrupted replay makes the next one check data that an earlier one has overwritten") \
   X(cached_journal, "a store replays its journal from the page cache after a failed sync")                            \
   X(cached_slot, "a store loads metadata from the page cache after a failed sync")                                    \
   X(cached_placed, "a store verifies directly written data in the page cache after a failed sync")                    \

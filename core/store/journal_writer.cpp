@@ -17,6 +17,7 @@ constexpr Time confirmation_delay = milliseconds(2);
 
 void JournalWriter::adopt(const journal::Super& super) {
   super_ = super;
+  placed_before_replay_ = super.placed_sequence;
   head_ = tail_ = super.tail_position;
   tail_sequence_ = next_sequence_ = super.tail_sequence;
   last_link_ = super.tail_link;
@@ -296,7 +297,8 @@ DiskOp JournalWriter::next_super(const JournalPoint& tail, std::uint64_t meta_fi
   super_.tail_position = tail.position;
   super_.tail_sequence = tail.through + 1;
   super_.tail_link = tail.link;
-  super_.placed_sequence = placed_.synced_through();
+  super_.placed_sequence =
+      std::max(placed_.synced_through(), SD_BUG(replay_forgets_checks) ? 0 : placed_before_replay_);
   Slice block = context_.pool.allocate(journal::super_bytes);
   journal::encode_super(super_, std::span<std::byte, journal::super_bytes>(block.mutable_data(), journal::super_bytes));
   return {DiskOp::Kind::write,  journal_file(),    0, super_.sequence % 2 * journal::super_bytes,

@@ -41,6 +41,9 @@ class JournalWriter {
   void adopt(const journal::Super& super);
   // Replay has found this batch, which ends at `end`: it is durable.
   void replayed(std::uint64_t sequence, std::uint64_t link, std::uint64_t end);
+  // Until then superblocks keep the placed_sequence that they had: an earlier replay may have overwritten the data that
+  // it has checked. Afterwards they must not name the numbers that new batches will get.
+  void end_replay() { placed_before_replay_ = 0; }
 
   const journal::Super& super() const { return super_; }
   std::uint64_t next_sequence() const { return next_sequence_; }
@@ -164,6 +167,7 @@ class JournalWriter {
 
   Context& context_;
   journal::Super super_;
+  std::uint64_t placed_before_replay_ = 0;
   std::uint64_t head_ = 0;           // position behind the last batch
   std::uint64_t tail_ = 0;           // space before it may be used again
   std::uint64_t tail_sequence_ = 1;  // of the batch there: replay begins with it

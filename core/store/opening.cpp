@@ -649,6 +649,8 @@ void Opening::drop_or_report(ObjectKey key, const Entry& entry) {
 
 void Opening::finish() {
   stage_ = Stage::noting;
+  journal_.end_replay();
+  if (journal_.super().placed_sequence > journal_.completed()) must_mirror_ = true;
   if (!note_checked()) return;
   stage_ = Stage::done;
   if (lost_batches_) {

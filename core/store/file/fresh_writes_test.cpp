@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include <ranges>
+
+#include "core/base/planted_bug_test.hpp"
 #include "core/store/testing/both_stores.hpp"
 
 namespace sd {
@@ -206,6 +209,28 @@ TEST_P(FreshFiles, WithoutSpaceNothingIsLeftOfANewObject) {
   EXPECT_FALSE(t.disk.exists({FileKind::object, 0, object(1).value}));
   t.restart(true);
   EXPECT_TRUE(t.notices.empty());
+}
+
+// The first replay overwrites a block that it has checked, so no later one can check that again.
+TEST_P(FreshFiles, SurviveCrashesInTwoReplays) {
+  const auto survives = [](std::uint64_t steps_of_second_replay) {
+    StoreBench bench(options());
+    const Slice small = bench.pattern(2 * block, 7);
+    bench.write(object(0), {1, 1}, {}, 0, bench.pattern(large, 1));
+    bench.checkpoint();
+    bench.write(object(0), {1, 2}, {1, 1}, 0, small);
+    bench.write(object(0), {1, 3}, {1, 2}, large, bench.pattern(large, 2));
+    bench.write(object(0), {1, 4}, {1, 3}, large - block, small);
+    EXPECT_EQ(bench.store->stats().placed_writes, 1U);
+    bench.options().max_dirty_bytes = block;  // replay writes back after each batch
+    bench.restart(false);
+    bench.crash(false);
+    bench.start(steps_of_second_replay);
+    bench.restart(false);
+    return StoreBench::text(bench.read(object(0), large - block, 2 * block)) == small.text();
+  };
+  expect_only_bug_breaks(SimBug::replay_forgets_checks,
+                         [&] { return std::ranges::all_of(std::views::iota(0U, 30U), survives); });
 }
 
 }  // namespace fresh_writes_test
