@@ -121,6 +121,8 @@ std::string check_founding(const cluster::State& before, const cluster::State& a
   if (!founding.others_may_have_served || before.level < disasters_level) return "";
   for (const auto& [id, member] : before.members) {
     if (id == founding.founder || std::ranges::count(founding.survivors, id) > 0 || !member.has_share()) continue;
+    const auto has_it = [&](const auto& each) { return is_in_pool(each.second, member); };
+    if (std::ranges::none_of(before.pools, has_it)) continue;  // it stores nothing
     bool may_have_written = false;
     for (const cluster::EpochRecord& epoch : after.epochs) {
       const auto then = std::ranges::find(epoch.members, id, &cluster::RingMember::id);
