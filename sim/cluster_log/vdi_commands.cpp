@@ -22,11 +22,11 @@ void Proposer::use(const Vdi& vdi) {
   if (vdi.takes_writes() && !is_staging(vdi)) log_.contents.write(state_, vdi, below(vdi.objects()), value);
 }
 
-// The owners of its heirs copy what they share.
+// Each descendant needs an owner, which copies the shared data.
 void Proposer::release(const Vdi& hidden) {
   const Member& member = any_of(state_.members).second;
-  for (const Vid heir : state_.heirs(hidden.vid))
-    if (state_.find(heir)->owner == 0) return propose(TakeOwnership{heir, member.id, member.incarnation, 0});
+  for (const Vid child : state_.heirs(hidden.vid))
+    if (state_.find(child)->owner == 0) return propose(TakeOwnership{child, member.id, member.incarnation, 0});
   if (hidden.sealed) propose(ReleaseVdi{hidden.disk()});
 }
 
@@ -97,7 +97,7 @@ void Proposer::change_lock(const Vdi& vdi, const Member& member) {
                        vdi.lock.index});
 }
 
-// What the state keeps about a VDI beside its entry.
+// Grants, attributes, pins, attachments and keepers.
 void Proposer::change_notes(const Vdi& vdi, const Member& member) {
   if (vdi.name.starts_with('.')) return;
   const DiskId target = target_of(state_, vdi);

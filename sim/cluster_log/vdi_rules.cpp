@@ -72,7 +72,7 @@ std::string check_quotas(const Step& step) {
   return "";
 }
 
-// Whoever reads an entry is told of its loss.
+// An entry's loss applies to every VDI and snapshot that reads from it.
 std::string check_losses(const Step& step) {
   const auto* revise = step.accepted<ReviseLoss>();
   if (step.after.losses.empty() && !revise) return "";

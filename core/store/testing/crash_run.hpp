@@ -20,17 +20,11 @@
 #include "core/base/crc32c.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/store_invariants.hpp"
+#include "core/store/testing/crash_plan.hpp"
 #include "core/store/testing/object_history.hpp"
 #include "core/store/testing/store_bench.hpp"
 
 namespace sd::testing::crash {
-
-enum class Hazard : std::uint8_t {
-  none,
-  full,  // cold objects nearly fill an extent store, so updates may be refused
-  // One write of each incarnation is lost or misdirected. The store may report damage, but never return wrong data.
-  stray_writes,
-};
 
 class CrashRun {
  public:
@@ -47,9 +41,6 @@ class CrashRun {
     for (auto& o : objects_) o.history.resize(1);
     capacity_ = options.journal_bytes - 2 * block;
   }
-
-  // Half of the runs use pending updates.
-  static bool prepares(std::uint64_t seed) { return seed % 4 < 2; }
 
   // The first thing that was wrong.
   std::optional<std::string> run(int incarnations, int steps) {
@@ -231,21 +222,6 @@ class CrashRun {
     return h.back();
   }
 
-  void put(ObjectState& s, std::uint32_t offset, std::string_view data) {
-    while (!data.empty()) {
-      const std::uint32_t b = offset / block, at = offset % block;
-      const std::size_t n = std::min<std::size_t>(data.size(), block - at);
-      auto& old = s.blocks[slot_of(b)];
-      std::string text = old ? *old : std::string(block, '\0');
-      text.replace(at, n, data.substr(0, n));
-      old = std::make_shared<const std::string>(std::move(text));
-      offset += static_cast<std::uint32_t>(n);
-      data.remove_prefix(n);
-    }
-  }
-  void touch(ObjectState& s, std::uint32_t first, std::uint32_t end, Version v) {
-    for (std::uint32_t b = first; b < end; ++b) s.chunks[slot_of(b) / blocks_per_chunk] = v;
-  }
   Version new_version(ObjectState& s) {
     const Version prev = s.exists ? s.version : Version{};
     if (random_.below(10) == 0) ++generation_;
@@ -254,21 +230,6 @@ class CrashRun {
     s.version = v;
     s.exists = true;
     return v;
-  }
-
-  void zero_range(ObjectState& s, std::uint32_t offset, std::uint32_t length, Version v) {
-    const std::uint32_t end = offset + length;
-    for (std::uint32_t b = offset / block; length > 0 && b <= (end - 1) / block; ++b) {
-      auto& old = s.blocks[slot_of(b)];
-      const std::uint32_t from = std::max(offset, b * block), to = std::min(end, (b + 1) * block);
-      if (to - from == block) {
-        old = nullptr;
-        touch(s, b, b + 1, v);
-      } else if (old) {
-        put(s, from, std::string(to - from, '\0'));
-        touch(s, b, b + 1, v);
-      }
-    }
   }
 
   // So much more can be pending, whatever of what was asked for is done already.
@@ -512,17 +473,6 @@ class CrashRun {
     after();
   }
 
-  static std::string image(const ObjectState& s, std::uint32_t offset, std::uint32_t length) {
-    std::string out;
-    for (std::uint32_t at = offset; at < offset + length;) {
-      const std::uint32_t b = at / block, n = std::min(offset + length - at, block - at % block);
-      const auto& have = s.blocks[slot_of(b)];
-      out += have ? have->substr(at % block, n) : std::string(n, '\0');
-      at += n;
-    }
-    return out;
-  }
-
   void after(bool batch = true) {
     if (batch && random_.below(3) == 0) bench_.store->flush_batch(bench_.now, bench_.fx);
     bench_.collect();
@@ -761,32 +711,5 @@ class CrashRun {
   std::uint64_t sequence_ = 0;
   std::optional<std::string> error_;
 };
-
-inline StoreOptions options_for(std::uint64_t seed, StoreKind kind = StoreKind::file) {
-  Random r(seed ^ 0xabcdef);
-  StoreOptions o;
-  o.journal_bytes = (16 + r.below(64)) * block;
-  if (CrashRun::prepares(seed)) o.journal_bytes += 32 * block;  // else there is room for hardly any
-  o.apply_bytes = (1 + r.below(20)) * block;
-  o.max_dirty_bytes = (4 + r.below(40)) * block;
-  if (CrashRun::prepares(seed)) o.max_dirty_bytes += 10 * block;
-  o.max_batch_records = 4 + static_cast<std::uint32_t>(r.below(8));
-  o.max_batches_in_flight = 1 + static_cast<std::uint32_t>(r.below(3));
-  o.max_apply_ops = 1 + static_cast<std::uint32_t>(r.below(6));
-  o.checkpoint_delay = milliseconds(1 + r.below(5000));
-  o.max_dirty_objects = 2 + static_cast<std::uint32_t>(r.below(6));
-  o.meta_cache = static_cast<std::uint32_t>(r.below(4));
-  o.preallocate_journal = r.below(2) == 0;
-  o.max_pending = 1 + static_cast<std::uint32_t>(r.below(6));
-  o.min_placed_bytes = (1 + static_cast<std::uint32_t>(r.below(4))) * block;
-  o.max_placed_bytes = (1 + r.below(20)) * block;
-  if (kind == StoreKind::file) return o;
-  o.journal_bytes += r.below(2) * 64 * block;  // room for whole chunks
-  o.extent_bytes = min_extent_bytes + r.below(256) * block;
-  o.memory_bytes = std::uint64_t{1} << (8 + r.below(16));
-  if (o.memory_bytes >= 1u << 20) o.extent_bytes += 1u << 20;
-  o.replay_window_bytes = (1 + r.below(32)) * block;
-  return o;
-}
 
 }  // namespace sd::testing::crash

@@ -45,6 +45,48 @@ struct ObjectState {
   }
 };
 
+inline void put(ObjectState& s, std::uint32_t offset, std::string_view data) {
+  while (!data.empty()) {
+    const std::uint32_t b = offset / block, at = offset % block;
+    const std::size_t n = std::min<std::size_t>(data.size(), block - at);
+    auto& old = s.blocks[slot_of(b)];
+    std::string text = old ? *old : std::string(block, '\0');
+    text.replace(at, n, data.substr(0, n));
+    old = std::make_shared<const std::string>(std::move(text));
+    offset += static_cast<std::uint32_t>(n);
+    data.remove_prefix(n);
+  }
+}
+inline void touch(ObjectState& s, std::uint32_t first, std::uint32_t end, Version v) {
+  for (std::uint32_t b = first; b < end; ++b) s.chunks[slot_of(b) / blocks_per_chunk] = v;
+}
+
+inline void zero_range(ObjectState& s, std::uint32_t offset, std::uint32_t length, Version v) {
+  const std::uint32_t end = offset + length;
+  for (std::uint32_t b = offset / block; length > 0 && b <= (end - 1) / block; ++b) {
+    auto& old = s.blocks[slot_of(b)];
+    const std::uint32_t from = std::max(offset, b * block), to = std::min(end, (b + 1) * block);
+    if (to - from == block) {
+      old = nullptr;
+      touch(s, b, b + 1, v);
+    } else if (old) {
+      put(s, from, std::string(to - from, '\0'));
+      touch(s, b, b + 1, v);
+    }
+  }
+}
+
+inline std::string image(const ObjectState& s, std::uint32_t offset, std::uint32_t length) {
+  std::string out;
+  for (std::uint32_t at = offset; at < offset + length;) {
+    const std::uint32_t b = at / block, n = std::min(offset + length - at, block - at % block);
+    const auto& have = s.blocks[slot_of(b)];
+    out += have ? have->substr(at % block, n) : std::string(n, '\0');
+    at += n;
+  }
+  return out;
+}
+
 inline bool same_pending(const ObjectState& s, const StoreDone& d) {
   return std::ranges::equal(
       s.pending, d.pending, {}, [](const auto& each) { return each->version; }, &PendingVersion::version);
