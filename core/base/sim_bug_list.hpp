@@ -416,6 +416,7 @@
   X(fence_future_generation, "a query fences a generation that has not begun")                                        \
   X(damage_blinds_always, "below format level 5 a replica with damaged metadata covers no later epoch")               \
   X(failed_entry_is_done, "an index entry that waits for a retry does not count as pending cleanup")                  \
+  X(failed_drop_leaves_object, "an object stays stored if the entry that drops it fails, but takes effect")           \
   X(late_entry_undoes_trim, "a deleted snapshot retries an entry after its children have dropped their tombstones")   \
   X(retried_entry_is_done, "an index entry whose retry is in flight does not count as pending cleanup")               \
   X(lease_after_stop, "a node that has decided to stop still takes a lease")                                          \

@@ -15,7 +15,9 @@ namespace sd::volume_detail {
 using replication::Op;
 
 namespace {
-constexpr std::size_t max_pages = 4096;  // in memory, at most 32 MB: the index of 8 TB
+constexpr std::size_t max_pages = 4096;         // in memory, at most 32 MB: the index of 8 TB
+constexpr std::size_t max_failed_drops = 4096;  // further ones are left to the collector's periodic pass
+constexpr Time failed_drop_pause = seconds(1);
 
 void write_zeros_instead(Op& trim, BufferPool& pool) {
   trim.kind = Op::Kind::write;
@@ -104,6 +106,8 @@ void Index::page_failed(std::uint32_t page, Status status) {
   if (const std::uint64_t first = std::uint64_t{page} * ObjectMap::page_entries; status == Status::damaged)
     context_.recorder.suspect(static_cast<std::uint32_t>(first),
                               static_cast<std::uint32_t>(first + ObjectMap::page_entries - 1));
+  if (status == Status::damaged)
+    std::erase_if(failed_drops_, [&](const auto& each) { return ObjectMap::page_of(each.first) == page; });
   for (const std::uint64_t id : waiting.operations) context_.finish(id, status);
   for (const std::uint64_t io : waiting.requests) waiters_.fail_map(io, status);
 }
@@ -331,6 +335,13 @@ void Index::on_entry_dropped(std::uint32_t index, Status status) {
     map_.put(index, after);
   else
     map_.forget(ObjectMap::page_of(index));
+  if (status == Status::ok)
+    failed_drops_.erase(index);
+  else if ((of == Drop::Of::unused || of == Drop::Of::lost) && failed_drops_.size() < max_failed_drops &&
+           !SD_BUG(failed_drop_leaves_object)) {
+    failed_drops_.insert_or_assign(index, Drop{of, 0, after});
+    drop_again_at_ = context_.now + failed_drop_pause;
+  }
   if (status == Status::ok && of < Drop::Of::shared)
     clear(index);
   else
@@ -340,7 +351,9 @@ void Index::on_entry_dropped(std::uint32_t index, Status status) {
 void Index::end_drop(std::uint32_t index, const Drop& drop, Status status) {
   switch (drop.of) {
     case Drop::Of::lost:
-    case Drop::Of::unused: waiters_.dropped(drop.asker, status); break;
+    case Drop::Of::unused:
+      if (drop.asker != 0) waiters_.dropped(drop.asker, status);
+      break;
     case Drop::Of::empty: waiters_.removed(index, status); break;
     case Drop::Of::unwritten: break;
     case Drop::Of::shared: context_.finish(drop.asker, status); break;
@@ -409,12 +422,23 @@ void Index::enter_again() {
     copies_.enter_again(*index);
 }
 
+// Peering may have kept the entry of a failed drop. The sender then sees no object, and does not ask again.
+void Index::drop_again() {
+  if (!context_.serving || context_.now < drop_again_at_) return;
+  for (auto at = failed_drops_.begin(); at != failed_drops_.end() && load(ObjectMap::page_of(at->first));) {
+    const auto [index, drop] = *at;
+    if (entry(index) == ObjectMap::entry_of(drop.after, context_.vid)) return begin_drop(index, drop);
+    at = failed_drops_.erase(at);
+  }
+}
+
 void Index::trim() { map_.trim(max_pages); }
 
 void Index::clear() {
   map_ = {};
   half_loaded_.clear();
   dropping_.clear();
+  failed_drops_.clear();
   clearings_.clear();
   footprint_.clear();
   copies_.clear();

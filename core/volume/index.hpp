@@ -91,8 +91,9 @@ class Index final : private CopyUps::Host {
   const CopyUps& copies() const { return copies_; }
   bool wants_pages() const { return !map_.unknown_pages().empty(); }
   // Entries of which nobody knows whether they were written, since that failed; or objects that should be filled.
-  bool wants_entries() const { return copies_.any_uncertain() || copies_.any_deep(); }
+  bool wants_entries() const { return copies_.any_uncertain() || copies_.any_deep() || !failed_drops_.empty(); }
   void enter_again();
+  void drop_again();
   // True if the page is in memory; if not, it is being read now.
   bool load(std::uint32_t page);
   // Likewise, but only marks it: load_wanted() reads it.
@@ -138,7 +139,7 @@ class Index final : private CopyUps::Host {
       shared,     // an ancestor's object, which operation `asker` trims whole: there is only the entry to write
       amended,    // see amend()
     } of{};
-    std::uint64_t asker = 0;
+    std::uint64_t asker = 0;            // 0: none
     ObjectMap::Object after{};          // the new entry
     std::vector<std::uint64_t> held{};  // operations
   };
@@ -166,6 +167,8 @@ class Index final : private CopyUps::Host {
   ObjectMap map_;
   std::map<std::uint32_t, std::vector<ObjectMap::Object>> half_loaded_;  // pages that wait for what ancestors have
   std::map<std::uint32_t, Drop> dropping_;
+  std::map<std::uint32_t, Drop> failed_drops_;  // their entries may take effect all the same
+  Time drop_again_at_ = 0;
   Clearings clearings_;
   FootprintKeeper footprint_;
   CopyUps copies_;

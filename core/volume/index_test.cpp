@@ -73,6 +73,40 @@ TEST(IndexEntries, OneWhoseRetryIsInFlightIsPendingCleanup) {
   expect_only_bug_breaks(SimBug::retried_entry_is_done, [] { return has_cleanup_after_a_failed_entry(seconds(3)); });
 }
 
+// One replica refuses the entry, and peering adopts it from the others.
+TEST(IndexEntries, ADropThatFailsButTakesEffectRemovesItsObject) {
+  for (const IoRequest::Kind kind : {IoRequest::Kind::drop, IoRequest::Kind::lose})
+    expect_only_bug_breaks(SimBug::failed_drop_leaves_object, [&] {
+      SparseDisk disk(lost_entries_level);
+      disk.relabel("a", limits::object_size);
+      disk.write(0);
+      disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+        if (request.op == peer::ObjectRequest::Op::write) reply.status = Status::no_space;
+        return true;
+      };
+      EXPECT_EQ(disk.ask(kind, 0, 1), Status::no_space);
+      disk.before_reply = nullptr;
+      disk.set_entry(0, kind == IoRequest::Kind::lose ? ObjectMap::lost_of(disk.vid()) : ObjectMap::Object{});
+      disk.run(seconds(3));
+      return !disk.stores(0) && !disk.volume().has_trimmed();
+    });
+}
+
+TEST(IndexEntries, ADropThatFailsWithoutEffectLeavesItsObject) {
+  SparseDisk disk(lost_entries_level);
+  disk.relabel("a", limits::object_size);
+  disk.write(0);
+  disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+    if (request.op == peer::ObjectRequest::Op::write) reply.status = Status::no_space;
+    return true;
+  };
+  EXPECT_EQ(disk.ask(IoRequest::Kind::drop, 0, 1), Status::no_space);
+  disk.before_reply = nullptr;
+  disk.run(seconds(3));
+  EXPECT_TRUE(disk.stores(0));
+  EXPECT_FALSE(disk.volume().has_trimmed());
+}
+
 enum class Change { first_write, first_trim, trim_after_write, trim_before_unseen_seal };
 
 // A change of a shared piece fails for lack of space, and the entry becomes a snapshot. Returns whether the entry is

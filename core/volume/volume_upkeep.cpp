@@ -160,6 +160,7 @@ bool Volume::tick(Time now, VolumeEffects& out) {
     if (objects_.settling().wanted()) settle();
     index_.load_wanted();
     index_.enter_again();
+    index_.drop_again();
     index_.footprint().tick();
     fill_one();
     run_checks();
