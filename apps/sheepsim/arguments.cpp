@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <map>
+
 #include "apps/options/command_line.hpp"
 #include "apps/sim_runs/soak.hpp"
 #include "apps/sim_runs/words.hpp"
@@ -19,20 +21,15 @@ using options::Misuse;
 struct Raw {
   std::uint64_t seed = 0;
   std::string range, bugs, replay_file;
-  bool cluster = false, protection = false, disasters = false, io_path = false, store = false, cluster_log = false,
-       common = false;
+  std::map<SimulatorId, bool> simulators;
+  bool common = false;
 };
 
 void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
   app.option("--seed", raw.seed, "run one seed");
   app.option("--seeds", raw.range, "run many: A..B");
-  app.flag("--cluster", raw.cluster,
-           "run one cluster: the default, except that --search and --measure use all simulators");
-  app.flag("--protection", raw.protection, "run two clusters with a mirror, groups, schedules and the trash");
-  app.flag("--disasters", raw.disasters, "exceed the redundancy, and let an operator follow the advice");
-  app.flag("--io-path", raw.io_path, "run only the I/O path, and reorder, lose and repeat single messages");
-  app.flag("--store", raw.store, "run one store, with crashes, failing syncs and stray writes");
-  app.flag("--cluster-log", raw.cluster_log, "run only the replicated state, with random and late commands");
+  for (const SimulatorInfo& simulator : simulators())
+    app.flag("--" + std::string(simulator.name), raw.simulators[simulator.id], std::string(simulator.help));
   app.option("--soak", args.soak_time,
              "run new seeds for this long (90s, 30m, 8h) and save each failure; --seed gives the "
              "first")
@@ -96,12 +93,7 @@ void declare_search(options::CommandLine& app, Arguments& args) {
 }
 
 void choose_simulator(const Raw& raw, Arguments& args) {
-  for (const auto& [given, id] : {std::pair{raw.cluster, SimulatorId::cluster},
-                                  {raw.protection, SimulatorId::protection},
-                                  {raw.disasters, SimulatorId::disasters},
-                                  {raw.io_path, SimulatorId::io_path},
-                                  {raw.store, SimulatorId::store},
-                                  {raw.cluster_log, SimulatorId::cluster_log}}) {
+  for (const auto& [id, given] : raw.simulators) {
     if (given && args.named_simulator) throw Misuse("choose one simulator");
     if (given) args.named_simulator = args.batch.simulator = id;
   }

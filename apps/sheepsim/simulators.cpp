@@ -5,9 +5,11 @@
 #include "memory_archive.hpp"
 #include "sim/cluster_log/run.hpp"
 #include "sim/disasters/run.hpp"
+#include "sim/incidents/run.hpp"
 #include "sim/io_path/run.hpp"
 #include "sim/protection/run.hpp"
 #include "sim/store/run.hpp"
+#include "sim/streams/run.hpp"
 #include "sim/words.hpp"
 
 namespace sd::sim {
@@ -45,17 +47,26 @@ SimulatorInfo::Switches switches(std::uint64_t seed, const Words& words) {
 }
 
 constexpr SimulatorInfo rows[] = {
-    {SimulatorId::cluster, "cluster", 45, run_seed, check_cluster_words, describe_cluster, nullptr},
-    {SimulatorId::protection, "protection", 10, with_archive<protection::run_seed>, protection::check_words,
-     describe_plan<protection::plan_of>, switches<protection::plan_of>},
-    {SimulatorId::disasters, "disasters", 12, with_archive<disasters::run_seed>, disasters::check_words,
-     describe_plan<disasters::plan_of>, switches<disasters::plan_of>},
-    {SimulatorId::io_path, "io-path", 25, io_path::run_seed, io_path::check_words, describe_plan<io_path::plan_of>,
-     switches<io_path::plan_of>},
-    {SimulatorId::store, "store", 3, store::run_seed, store::check_words, describe_plan<store::plan_of>,
-     switches<store::plan_of>},
-    {SimulatorId::cluster_log, "cluster-log", 5, cluster_log::run_seed, cluster_log::check_words,
-     describe_plan<cluster_log::plan_of>, switches<cluster_log::plan_of>},
+    {SimulatorId::cluster, "cluster",
+     "run one cluster: the default, except that --search and --measure use all simulators", 45, run_seed,
+     check_cluster_words, describe_cluster, nullptr},
+    {SimulatorId::protection, "protection", "run two clusters with a mirror, groups, schedules and the trash", 10,
+     with_archive<protection::run_seed>, protection::check_words, describe_plan<protection::plan_of>,
+     switches<protection::plan_of>},
+    {SimulatorId::disasters, "disasters", "exceed the redundancy, and let an operator follow the advice", 12,
+     with_archive<disasters::run_seed>, disasters::check_words, describe_plan<disasters::plan_of>,
+     switches<disasters::plan_of>},
+    {SimulatorId::io_path, "io-path", "run only the I/O path, and reorder, lose and repeat single messages", 25,
+     io_path::run_seed, io_path::check_words, describe_plan<io_path::plan_of>, switches<io_path::plan_of>},
+    {SimulatorId::store, "store", "run one store, with crashes, failing syncs and stray writes", 3, store::run_seed,
+     store::check_words, describe_plan<store::plan_of>, switches<store::plan_of>},
+    {SimulatorId::cluster_log, "cluster-log", "run only the replicated state, with random and late commands", 5,
+     cluster_log::run_seed, cluster_log::check_words, describe_plan<cluster_log::plan_of>,
+     switches<cluster_log::plan_of>},
+    {SimulatorId::incidents, "incidents", "run a quiet cluster through one incident at a time, with strict checks", 14,
+     incidents::run_seed, incidents::check_words, describe_plan<incidents::plan_of>, switches<incidents::plan_of>},
+    {SimulatorId::streams, "streams", "run only the NBD front, a vhost-user device or the UDP transport", 2,
+     streams::run_seed, streams::check_words, describe_plan<streams::plan_of>, switches<streams::plan_of>},
 };
 
 }  // namespace simulator_table

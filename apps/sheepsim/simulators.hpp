@@ -8,14 +8,24 @@
 
 namespace sd::sim {
 
-enum class SimulatorId : std::uint8_t { cluster, protection, disasters, io_path, store, cluster_log };
+enum class SimulatorId : std::uint8_t {
+  cluster,
+  protection,
+  disasters,
+  io_path,
+  store,
+  cluster_log,
+  incidents,
+  streams
+};
 
 struct SimulatorInfo {
   using Words = std::vector<std::string>;
   using Switches = std::vector<std::pair<std::string, bool>>;
 
   SimulatorId id;
-  std::string_view name;    // in saved runs
+  std::string_view name;  // in saved runs, and as an option
+  std::string_view help;
   unsigned search_percent;  // its share of the CPU time of a search
   Report (*run)(std::uint64_t seed, const Words&, TraceSink*, bool remember_hashes);
   std::string (*check_words)(const Words&);                   // what is wrong with them; empty if nothing

@@ -10,7 +10,7 @@ namespace variants {
 
 constexpr std::size_t most_branches = 16;
 // Until a lane has run this many seeds, a rare point mostly means a common feature that is yet to be drawn again.
-constexpr std::uint64_t warm_up_seeds = 100;
+constexpr std::uint64_t warm_up_seeds = 1000;
 
 // The same configuration with other timing and other faults.
 Job rerun(Job job, Random& random) {

@@ -2,8 +2,6 @@
 // says who it is and then counts on, so that whoever receives it can judge every byte. The first thing that is wrong
 // ends the run, and is in `wrong`.
 #pragma once
-#include <gtest/gtest.h>
-
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -23,10 +21,9 @@ struct Path {
   std::size_t carries = max_size;  // larger packets are lost
 };
 
-class World {
+class FakeWorld {
  public:
-  explicit World(std::uint64_t seed) : random(seed) {}
-  ~World() { EXPECT_EQ(wrong, ""); }
+  explicit FakeWorld(std::uint64_t seed) : random(seed) {}
 
   static std::byte byte_at(std::uint64_t name, std::uint64_t offset) {
     return static_cast<std::byte>((name + offset / 8 * 0x9e3779b97f4a7c15ull) >> (offset % 8 * 8));
@@ -34,7 +31,7 @@ class World {
 
   class Machine final : public Sessions::Host {
    public:
-    Machine(World& world, std::uint8_t number, const Options& options)
+    Machine(FakeWorld& world, std::uint8_t number, const Options& options)
         : address(Endpoint::v4(10, 0, 0, number, 7002)), world_(world), options_(options) {
       start();
     }
@@ -130,7 +127,7 @@ class World {
     unsigned ended = 0;
 
    private:
-    World& world_;
+    FakeWorld& world_;
     const Options options_;
     StreamId last_ = 0;
   };

@@ -1,0 +1,32 @@
+// Each incident begins in a healthy cluster whose data is flushed, and says what must be true while it lasts.
+#pragma once
+#include "sim/incidents/stage.hpp"
+
+namespace sd::sim::incidents {
+
+// --- impairments.cpp
+void slow_drive(Stage& s);
+void slow_drives(Stage& s);
+void slow_link(Stage& s);
+void cut_link(Stage& s);
+void bulk(Stage& s);
+void neighbour(Stage& s);
+
+// --- outages.cpp
+void stops(Stage& s);
+void cold_start(Stage& s);
+void silence(Stage& s);
+void absence(Stage& s);
+void scrub(Stage& s);
+
+// --- gateway.cpp
+void stranded(Stage& s);
+void blackout(Stage& s);  // only as the first one, while most objects are unwritten
+
+// --- damage.cpp
+void journal(Stage& s);
+void image(Stage& s);
+void parity(Stage& s);
+void short_log(Stage& s);  // the cluster has a node less afterwards
+
+}  // namespace sd::sim::incidents
