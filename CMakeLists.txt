@@ -169,7 +169,7 @@ sd_test_with(core_cluster core_api core_compat core_space core_health core_admin
 sd_test_with(core_store core_drives core_member core_background)
 sd_test_with(core_node core_replication core_volume core_recovery core_ownership core_vdi_jobs core_gateway core_keeper core_qos core_nbd core_vhost core_front)
 sd_test_with(core_host core_nfs core_http core_s3 core_swift core_monitor core_backup core_mirror)
-sd_test_with(sim_protection sim_cluster_log sim_disasters sim_io_path)
+sd_test_with(sim_protection sim_cluster_log sim_disasters sim_incidents sim_io_path sim_streams)
 sd_test_with(runtime_node secure runtime_os runtime_net runtime_client runtime_vhost)
 sd_test_with(runtime_backup runtime_bucket runtime_map options dog_arguments dog_output)
 sd_test_with(runtime_catalog runtime_rescue runtime_nfs runtime_http runtime_objects runtime_monitor)

@@ -73,10 +73,12 @@ void parity(Stage& s) {
   s.kill({victim});
   s.falsify(victim, index, 1 + s.below(15));
   s.restore();
+  const Epoch epoch = s.state(owner).epoch();
   if (s.plan.coded && s.one_in(2)) s.narrow_links(victim, 50);
   const Scenario::DiskCheck found = s.check_disk(0, owner);
   s.expect(found.done && found.unchecked == 0, "a check does not end");
-  s.heal_network();
+  s.restore();
+  if (s.state(owner).epoch() != epoch) s.check_disk(0, owner);  // the narrow link has taken the node out meanwhile
   s.expect(s.check_disk(0, owner).misfits == 0, "a check leaves a block that differs", Violation::Class::safety);
 }
 

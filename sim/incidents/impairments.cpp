@@ -89,7 +89,7 @@ void cut_link(Stage& s) {
 void bulk(Stage& s) {
   const std::uint32_t vdi = s.below(2), owner = s.owner(vdi);
   const std::uint32_t sectors = s.one_in(4) ? 64 : 1024;
-  s.narrow_links(owner, 250);
+  s.narrow_links(owner, s.plan.keys ? 1000 : 250);  // an encrypted stream has a further buffer
   std::vector<Scenario::Asked> writes;
   for (std::uint32_t at = 0; at < 1024; at += sectors) writes.push_back(s.ask(OpClass::write, owner, at, sectors, vdi));
   const auto has_ended = [&] {

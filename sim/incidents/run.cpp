@@ -40,7 +40,7 @@ static Shape shape_of(const Plan& plan, std::uint64_t seed, TraceSink* sink) {
           .sink = sink,
           .tune = [](Config& config) {
             config.check_every = 16;
-            config.remembered_writes = 4;
+            if (config.gateways > 0) config.remembered_writes = 4;
             config.network.window = 32U << 10;
             config.send_ahead = 8U << 10;
             config.replay_window_bytes = 256U << 10;

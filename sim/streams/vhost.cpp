@@ -105,6 +105,7 @@ class Run {
     if (stage_ == Stage::stopping) stage_ = Stage::copying;
     ++context_.report.restarts;
     connect();
+    if (context_.one_in(2)) migrate();
   }
 
   void migrate() {
