@@ -65,6 +65,8 @@ def all_steps() -> Iterator[Step]:
     yield from seeds("seeds, I/O path", f"{SIM} --io-path", 40, 300, 10000)
     yield from seeds("seeds, one store", f"{SIM} --store", 50, 300, 20000)
     yield from seeds("seeds, cluster log", f"{SIM} --cluster-log", 100, 600, 30000)
+    yield from seeds("seeds, incidents", f"{SIM} --incidents", 10, 50, 5000)
+    yield from seeds("seeds, client protocols", f"{SIM} --streams", 200, 1000, 100000)
 
     yield from seeds("seeds, two clusters", f"{SIM} --protection", 5, 25, 2000)
     yield step("two clusters, coverage", f"{SIM} --protection --probes --seeds 1..300 --jobs $SD_JOBS", Load.ALL_CPUS)

@@ -20,15 +20,18 @@ static bool can_be_compared(Stage& s, std::uint32_t victim, std::uint32_t vdi) {
 void slow_drive(Stage& s) {
   const std::uint32_t victim = s.any_victim(), vdi = s.below(2), owner = s.owner(vdi);
   if (!can_be_compared(s, victim, vdi)) return;
-  s.disk(victim).config.slow_factor = slowdown;
   const auto is_known = [&] {
     if (s.plan.spare) return s.member(victim).sidelined;
     return std::ranges::any_of(s.status(owner).replicas,
                                [&](const ReplicaLatency& each) { return each.slow && each.id == s.member(victim).id; });
   };
+  if (is_known()) return;  // from an earlier incident
+  s.disk(victim).config.slow_factor = slowdown;
   s.expect(s.work_until(is_known, seconds(60), {victim}), "a slow drive is not detected");
   s.expect(std::ranges::count(s.reported_as_slow(s.all_but({})), victim) > 0, "a slow drive is not reported");
   s.run(seconds(1));  // requests in flight, and recovery
+  // Messages between shards can take as long as the drive, and the other replica may still count as slow.
+  if (s.plan.shards || std::ranges::count(s.status(owner).replicas, true, &ReplicaLatency::slow) > 1) return;
   const Time slow_read = slowdown * s.world().config.disk.read_min;
   for (int i = 0; i < 12; ++i)
     s.expect(s.request(OpClass::read, owner, vdi, seconds(5)) < slow_read, "a read waits for a drive that is slow");

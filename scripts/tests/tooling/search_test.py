@@ -24,7 +24,8 @@ def test_a_failure_that_the_search_finds_replays(simulator):
     assert run("sheepsim --replay", edited(file, bug=None, commit="0000000"))[0] == 0
 
 
-@pytest.mark.parametrize("simulator", ["cluster", "io-path", "protection", "disasters", "store", "cluster-log"])
+@pytest.mark.parametrize("simulator", ["cluster", "io-path", "protection", "disasters", "store", "cluster-log",
+                                       "incidents", "replicas"])
 def test_a_branch_is_saved_with_its_run(simulator):
     Path("branch.txt").write_text(f"simulator {simulator}\nseed 1\nbranches 200:7,300:8\n")
     assert run("sheepsim --replay branch.txt --keep --out kept.txt")[0] == 0
