@@ -20,7 +20,7 @@ struct Raw {
   std::uint64_t seed = 0;
   std::string range, bugs, replay_file;
   bool cluster = false, protection = false, disasters = false, io_path = false, store = false, cluster_log = false,
-       common = false;
+       replicas = false, common = false;
 };
 
 void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
@@ -33,6 +33,7 @@ void declare_runs(options::CommandLine& app, Arguments& args, Raw& raw) {
   app.flag("--io-path", raw.io_path, "run only the I/O path, and reorder, lose and repeat single messages");
   app.flag("--store", raw.store, "run one store, with crashes, failing syncs and stray writes");
   app.flag("--cluster-log", raw.cluster_log, "run only the replicated state, with random and late commands");
+  app.flag("--replicas", raw.replicas, "run only replicas and their drives, for a scripted owner");
   app.option("--soak", args.soak_time,
              "run new seeds for this long (90s, 30m, 8h) and save each failure; --seed gives the "
              "first")
@@ -101,7 +102,8 @@ void choose_simulator(const Raw& raw, Arguments& args) {
                                   {raw.disasters, SimulatorId::disasters},
                                   {raw.io_path, SimulatorId::io_path},
                                   {raw.store, SimulatorId::store},
-                                  {raw.cluster_log, SimulatorId::cluster_log}}) {
+                                  {raw.cluster_log, SimulatorId::cluster_log},
+                                  {raw.replicas, SimulatorId::replicas}}) {
     if (given && args.named_simulator) throw Misuse("choose one simulator");
     if (given) args.named_simulator = args.batch.simulator = id;
   }

@@ -7,6 +7,7 @@
 #include "sim/disasters/run.hpp"
 #include "sim/io_path/run.hpp"
 #include "sim/protection/run.hpp"
+#include "sim/replicas/run.hpp"
 #include "sim/store/run.hpp"
 #include "sim/words.hpp"
 
@@ -56,6 +57,8 @@ constexpr SimulatorInfo rows[] = {
      switches<store::plan_of>},
     {SimulatorId::cluster_log, "cluster-log", 5, cluster_log::run_seed, cluster_log::check_words,
      describe_plan<cluster_log::plan_of>, switches<cluster_log::plan_of>},
+    {SimulatorId::replicas, "replicas", 8, replicas::run_seed, replicas::check_words, describe_plan<replicas::plan_of>,
+     switches<replicas::plan_of>},
 };
 
 }  // namespace simulator_table

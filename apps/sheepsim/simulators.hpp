@@ -8,7 +8,7 @@
 
 namespace sd::sim {
 
-enum class SimulatorId : std::uint8_t { cluster, protection, disasters, io_path, store, cluster_log };
+enum class SimulatorId : std::uint8_t { cluster, protection, disasters, io_path, store, cluster_log, replicas };
 
 struct SimulatorInfo {
   using Words = std::vector<std::string>;

@@ -4,6 +4,9 @@
 
 namespace sd::sim::cluster_log {
 
+// The state remembers so many outcomes of a proposer.
+constexpr std::size_t remembered_outcomes = 64, near_edge = 4;
+
 template <class Command>
 static std::string type_name(const Command& /*command*/) {
   const std::string_view function = std::source_location::current().function_name();
@@ -24,9 +27,10 @@ Log::Proposal Log::proposal_of(cluster::CommandBody body) {
 
 void Log::apply_now(cluster::CommandBody body) { apply(proposal_of(std::move(body))); }
 
-void Log::propose(cluster::CommandBody body) {
+void Log::propose(cluster::CommandBody body, bool is_slow) {
   const Proposal proposal = proposal_of(std::move(body));
-  const std::uint64_t delay = context_.one_in(4) ? context_.below(1U << context_.below(6)) : 0;
+  std::uint64_t delay = context_.one_in(4) ? context_.below(1U << context_.below(6)) : 0;
+  if (is_slow) delay += context_.below(24);
   in_flight_.emplace(steps_ + delay, proposal);
   // Below operations_level a copy that is 64 commands late can take effect again.
   if (state_.level >= operations_level && context_.one_in(8))
@@ -36,6 +40,9 @@ void Log::propose(cluster::CommandBody body) {
 void Log::step() {
   while (!in_flight_.empty() && in_flight_.begin()->first <= steps_)
     apply(in_flight_.extract(in_flight_.begin()).mapped());
+  // The state is about to forget the outcomes of these, or has just done so.
+  if (state_.level >= operations_level && !recent_.empty() && context_.one_in(12))
+    apply(recent_[context_.below(std::min(recent_.size(), 2 * near_edge))]);
   ++steps_;
 }
 
@@ -59,6 +66,8 @@ void Log::apply(const Proposal& proposal) {
   if (!applied_.insert(command.number).second) {
     check([&] { return check_unchanged("a repeated command"); });
   } else {
+    if (before_.level >= operations_level) recent_.push_back(proposal);
+    if (recent_.size() > remembered_outcomes + near_edge) recent_.pop_front();
     const Step step{before_, state_, placement_, command.body, result, proposal.proposed_at};
     if (result.status != Status::ok && context_.one_in(4)) check([&] { return check_unchanged("a refused command"); });
     for (const auto rule : {check_nodes, check_vdis, check_protection}) check([&] { return rule(step); });

@@ -1,5 +1,6 @@
 // One cluster's log without Raft. A command enters it at once, late, or twice, and all rules are checked after each.
 #pragma once
+#include <deque>
 #include <map>
 
 #include "core/base/random.hpp"
@@ -29,12 +30,18 @@ struct Context {
   }
 };
 
+// Leaves the pool no room to grow.
+inline cluster::SetPool exact_quota(const cluster::State& state, cluster::PoolId pool) {
+  return {.name = state.pools.at(pool).name, .quota = provisioned_in(state, pool)};
+}
+
 class Log {
  public:
   Log(Context& context, std::string name) : context_(context), name_(std::move(name)) {}
 
   void apply_now(cluster::CommandBody body);
-  void propose(cluster::CommandBody body);
+  // `is_slow`: it will probably be overtaken.
+  void propose(cluster::CommandBody body, bool is_slow = false);
   // Applies the commands whose delay has ended.
   void step();
   void found_anew(const cluster::Founding& founding);
@@ -61,6 +68,7 @@ class Log {
   LockRules locks_;
   std::multimap<std::uint64_t, Proposal> in_flight_;  // by the step at which it arrives
   std::set<std::uint64_t> applied_;                   // Command::number
+  std::deque<Proposal> recent_;  // applied for the first time, oldest first
   std::uint64_t steps_ = 0, numbers_ = 0;
 };
 

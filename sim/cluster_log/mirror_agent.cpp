@@ -53,6 +53,7 @@ void MirrorAgent::operate(const Mirror& mirror) {
     if (context_.one_in(12)) return own_.propose(ControlMirror{name, promote, true});
     return context_.one_in(2) ? own_.propose(NoteDamage{Oid::data(vid, 0).value}) : void();
   }
+  if (context_.plan.pools && context_.one_in(3)) return discard_changes(mirror);
   if (context_.one_in(3)) return own_.propose(ControlMirror{name, demote});
   if (context_.one_in(2)) return own_.propose(ControlMirror{name, sync, context_.one_in(2)});
   Group members{{}, {{vdi}}};
@@ -64,6 +65,16 @@ void MirrorAgent::operate(const Mirror& mirror) {
   }
   if (!has_member(mirror, vdi)) members.members.push_back(mirror.vdis.members.front());
   if (context_.one_in(2)) own_.propose(settings_with(0, members));
+}
+
+// A forced demotion goes back to the last cut, and so undoes a change of size.
+void MirrorAgent::discard_changes(const Mirror& mirror) {
+  const Vdi* vdi = own_.state().find(mirror.vdis.members.front().text);
+  if (vdi == nullptr) return;
+  const PoolId pool = vdi->pool;
+  if (!context_.one_in(4)) own_.apply_now(ShrinkVdi{target_of(own_.state(), *vdi), limits::object_size});
+  if (!context_.one_in(4)) own_.apply_now(exact_quota(own_.state(), pool));
+  own_.propose(ControlMirror{{mirror_name}, ControlMirror::Action::demote, true});
 }
 
 void MirrorAgent::begin_transfer(const Mirror& mirror, const MirrorCut& cut) {

@@ -55,6 +55,14 @@ void Proposer::change_members(const Member& member) {
   propose(Forget{member.id, member.incarnation});
 }
 
+// The operator does not wait for the members that are down.
+void Proposer::upgrade(const Member& member) {
+  if (member.up && member.newest < newest_level && one_in(5)) return propose(Remove{member.id, member.incarnation});
+  for (const auto& [id, other] : state_.members)
+    if (other.up && other.newest < newest_level) return propose(restart(other));
+  propose(RaiseLevel{newest_level});
+}
+
 void Proposer::sideline(const Member& member) {
   const Epoch epoch = state_.epoch();
   if (one_in(state_.sidelining_off ? 2 : 30)) return propose(SwitchSidelining{state_.sidelining_off});
@@ -77,6 +85,7 @@ void Proposer::change_pools(const Member& member) {
               one_of({"", "", "node", "zone", "rack"})};
   set.copies = static_cast<std::uint8_t>(below(3));
   if (one_in(3)) set.quota = one_in(3) ? SetPool::no_quota : 2 * some_size();
+  if (const Vdi* vdi = one_in(6) ? state_.find(some_name()) : nullptr) return propose(exact_quota(state_, vdi->pool));
   propose(set);
 }
 

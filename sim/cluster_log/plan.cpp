@@ -8,7 +8,7 @@ namespace sd::sim::cluster_log {
 
 using Row = Switch<Plan>;
 constexpr std::array rows{Row{"members", &Plan::members, 50},     Row{"sidelining", &Plan::sidelining, 30},
-                          Row{"pools", &Plan::pools, 35},         Row{"disasters", &Plan::disasters, 25},
+                          Row{"pools", &Plan::pools, 45},         Row{"disasters", &Plan::disasters, 25},
                           Row{"snapshots", &Plan::snapshots, 45}, Row{"conversions", &Plan::conversions, 40},
                           Row{"locks", &Plan::locks, 30},         Row{"groups", &Plan::groups, 20},
                           Row{"notes", &Plan::notes, 30},         Row{"schedules", &Plan::schedules, 25},

@@ -8,6 +8,7 @@ void Proposer::found(std::uint64_t uuid) {
   log_.apply_now(cluster::Format{uuid});
   if (one_in(3)) log_.apply_now(cluster::SetGrace{0});
   log_.apply_now(cluster::Tick{wall_s_, 0});
+  for (int i = 0; i < 6 && context_.plan.pools; ++i) change_pools(any_of(state_.members).second);
 }
 
 std::optional<std::string> Proposer::some_pool() {
@@ -26,13 +27,15 @@ void Proposer::step() {
   if (choose(true, 25)) do_owners_work();
   if (choose(true, 6)) recover();
   if (choose(plan.members, 15) || choose(true, 1)) change_members(member);
+  if (choose(state_.level < newest_level, 5)) upgrade(member);
   if (choose(plan.sidelining, 15)) sideline(member);
   if (choose(plan.pools, 10)) change_pools(member);
-  if (choose(plan.disasters, 3)) meet_disaster(member);
+  if (choose(plan.disasters, 5)) meet_disaster(member);
   // A forced recovery keeps `vdi` and `member` valid, and other commands wait for Log::step.
   if (choose(plan.disasters, 8)) note_loss(vdi);
   if (choose(plan.snapshots, 20) || choose(true, 3)) change_layers(vdi);
   if (choose(plan.conversions, 25)) convert(vdi);
+  if (choose(!state_.lookup.converting.empty(), 10)) convert(*state_.find(any_of(state_.lookup.converting)));
   if (choose(plan.locks, 40)) change_lock(*state_.find(state_.live_disks().begin()->second), member);
   if (choose(plan.notes, 25)) change_notes(vdi, member);
   if (choose(plan.groups, 12)) change_group(vdi);

@@ -24,6 +24,7 @@ class Proposer {
   cluster::Join restart(const Member& member);
   LabelOptions some_labels();
   void change_members(const Member& member);
+  void upgrade(const Member& member);
   void sideline(const Member& member);
   void change_pools(const Member& member);
   void meet_disaster(const Member& member);

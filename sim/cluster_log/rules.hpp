@@ -13,6 +13,8 @@ std::string check_nodes(const Step& step);
 // The history after a forced recovery allows for what the lost nodes may have written.
 std::string check_founding(const cluster::State& before, const cluster::State& after,
                            const cluster::Founding& founding);
+// The bytes that count against the quota of a pool.
+std::uint64_t provisioned_in(const cluster::State& state, cluster::PoolId pool);
 // Owners, keepers, quotas, protection from deletion, and the loss record.
 std::string check_vdis(const Step& step);
 // Schedules and the trash keep things for their time in uptime. A mirror hands over only an intact copy.

@@ -54,16 +54,6 @@ std::string check_keepers(const Step& step) {
   return "";
 }
 
-std::uint64_t provisioned_in(const State& state, PoolId pool) {
-  std::uint64_t sum = 0;
-  for (const auto& [name, vid] : state.live_disks()) {
-    const Vdi& vdi = *state.find(vid);
-    if (vdi.pool == pool || (vdi.successor != 0 && state.find(vdi.successor)->pool == pool))
-      sum += counted_bytes(vdi, name);
-  }
-  return sum;
-}
-
 std::string check_quotas(const Step& step) {
   if (step.after.level < operations_level && step.command.is<ControlMirror>()) return "";  // a failback ignores them
   for (const auto& [id, pool] : step.after.pools)
@@ -92,6 +82,17 @@ std::string check_losses(const Step& step) {
 }
 
 }  // namespace vdi_rules
+
+std::uint64_t provisioned_in(const cluster::State& state, cluster::PoolId pool) {
+  using namespace cluster;
+  std::uint64_t sum = 0;
+  for (const auto& [name, vid] : state.live_disks()) {
+    const Vdi& vdi = *state.find(vid);
+    if (vdi.pool == pool || (vdi.successor != 0 && state.find(vdi.successor)->pool == pool))
+      sum += counted_bytes(vdi, name);
+  }
+  return sum;
+}
 
 std::string check_vdis(const Step& step) {
   using namespace vdi_rules;

@@ -1,5 +1,5 @@
 // Runs one store on a drive in memory: random operations, crashes and failing syncs, checked against every state that
-// each object went through (core/store/testing/crash_run.hpp).
+// each object went through (core/store/testing/crash_run.hpp). Most seeds run a short life (short_life.hpp) instead.
 //
 // Not checked: anything above one store.
 #pragma once
@@ -10,9 +10,10 @@ namespace sd::sim::store {
 
 struct Plan {
   bool extents = false;
-  bool full = false;          // an extent store that is nearly full
+  bool full = false;          // an extent store that is nearly full; in a short life, also a drive without inodes
   bool grows = false;         // its drive
-  bool stray_writes = false;  // lost or misdirected; not with `full` or `grows`
+  bool stray_writes = false;  // lost or misdirected; not with `full`, `grows` or `short_life`
+  bool short_life = false;
 };
 
 std::string check_words(const Words& words);
