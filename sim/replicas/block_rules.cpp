@@ -61,7 +61,8 @@ std::string_view BlockRules::check(const Arrival& arrival, const Reply& reply) {
   Held& here = held(request.vid, arrival.at);
   if (request.op == Op::pull) here.changed_at = arrivals_ + 1;
   const auto is_hopeless = [&](std::uint64_t at) { return at >= here.changed_at && at < arrival.number && at != 0; };
-  if (request.op == Op::repair && reply.status == Status::unavailable && model_.binds(arrival) &&
+  if (request.op == Op::repair && (reply.status == Status::unavailable || reply.status == Status::damaged) &&
+      here.fetched_at >= arrival.number && model_.binds(arrival) &&
       std::ranges::all_of(here.hopeless_at, is_hopeless))
     return "a repair searches for blocks that are recorded as lost";
   const bool has_blocks = (request.op == Op::read && reply.status == Status::ok) ||

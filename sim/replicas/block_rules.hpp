@@ -2,7 +2,7 @@
 //
 // - A read or fetch returns the contents of the version that it names.
 // - A block is damaged only if a fault has hit it there, or too few of the sources of a pull had it intact.
-// - A repair does not wait for other replicas if all its damaged blocks are recorded as lost.
+// - A repair asks no other replica if all its damaged blocks are recorded as lost.
 //
 // A block that was repaired may be damaged again without a cause.
 #pragma once
@@ -22,6 +22,7 @@ class BlockRules {
   void on_damage(Vid vid, NodeId node, std::uint32_t block, std::uint64_t tag);
   void on_sent(NodeId to, const Request& request);  // by the owner, once the model knows
   void on_arrived(const Arrival& arrival);
+  void on_fetch(NodeId by, const Request& fetch) { held(fetch.vid, by).fetched_at = arrivals_; }
   void on_fetched(NodeId puller, const Reply& reply);
   std::string_view check(const Arrival& arrival, const Reply& reply);
 
@@ -31,6 +32,7 @@ class BlockRules {
     std::vector<Request> pulls;                                 // of one generation
     std::uint32_t missed = 0;                                   // a bit for each block that some source could not read
     std::uint64_t changed_at = 0;                               // the first arrival that finds the copy as it is
+    std::uint64_t fetched_at = 0;  // the last arrival before the node has asked another one
     // For each chunk, a fetch that has found no damaged block with a checksum: the last arrival before its reply.
     std::array<std::uint64_t, used_chunks> hopeless_at{};
   };

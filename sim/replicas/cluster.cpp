@@ -26,6 +26,8 @@ void Cluster::send(NodeId to, const Request& request, bool is_new) {
     model.on_sent(to, request);
     blocks.on_sent(to, request);
     if (request.op == Op::pull) may_be_refused_[to - 1] = context_.plan.rot;
+    if (request.op == Op::pull) before_pull(request);
+    if (request.op == Op::exclude || request.op == Op::collect) repeat_after(to, request);
   }
   post({owner_id, to, request});
 }
@@ -52,6 +54,14 @@ void Cluster::repeat_old_message() {
   if (old_.empty()) return;
   // Recent ones are more likely to be of the present generation.
   in_flight_.push_back(old_[old_.size() - 1 - context_.below(1 + context_.below(old_.size()))]);
+}
+
+// An earlier request for the same copy follows this one.
+void Cluster::repeat_after(NodeId to, const Request& request) {
+  for (const Packet& packet : old_)
+    if (const auto& old = std::get<Request>(packet.message);
+        packet.to == to && old.vid == request.vid && old.generation == request.generation && context_.one_in(4))
+      in_flight_.emplace_back(packet).due = context_.hash.steps() + context_.below(80);
 }
 
 bool Cluster::advance() {
@@ -100,7 +110,7 @@ void Cluster::deliver(Packet&& packet) {
     if (packet.to == owner_id) return to_owner(packet.from, *reply);
     blocks.on_fetched(packet.to, *reply);
     // As if the source's store were overloaded.
-    if (context_.one_in(8) && std::exchange(may_be_refused_[packet.to - 1], false)) {
+    if (context_.one_in(4) && std::exchange(may_be_refused_[packet.to - 1], false)) {
       reply->status = Status::busy;
       reply->same = 0;
     }
@@ -110,8 +120,7 @@ void Cluster::deliver(Packet&& packet) {
   auto& request = std::get<Request>(packet.message);
   const Arrival& arrival = model.on_arrived(packet.from, packet.to, request);
   blocks.on_arrived(arrival);
-  if (request.op == Op::pull && request.keep_reserve && !at.disks().holds(request.oid))
-    space_[packet.to - 1].first_copies.insert(arrival.number);
+  if (request.op == Op::pull) space_[packet.to - 1].on_pull(context_.plan, request, at.disks());
   context_.trace(at.name(), [&] {
     return "gets #" + std::to_string(arrival.number) + " from " + std::to_string(packet.from) + ": " +
            text_of(request);
@@ -124,10 +133,13 @@ void Cluster::settle(Host& at) {
   at.settle();
   Reports reports{.sent = {}, .was_copying = at.take_was_copying()};
   for (auto& [to, request] : at.fx.requests) {
-    if (request.op == Op::lost)
+    if (request.op == Op::lost) {
       reports.sent.push_back(std::move(request));
-    else
-      post({at.id(), to, std::move(request)});
+      continue;
+    }
+    blocks.on_fetch(at.id(), request);
+    context_.fail(space_[at.id() - 1].check_fetch(request));
+    post({at.id(), to, std::move(request)});
   }
   at.fx.requests.clear();
   for (auto& [to, reply] : at.fx.replies) on_reply(at, to, std::move(reply), reports);
@@ -142,12 +154,12 @@ void Cluster::on_reply(Host& at, NodeId to, Reply&& reply, const Reports& report
   context_.report.errors += to == owner_id && reply.status != Status::ok ? 1 : 0;
   for (const std::string_view broken :
        {check_versions(context_, model, arrival, reply), check_losses(context_, model, arrival, reply),
-        check_reports(context_, model, arrival, reply, reports), blocks.check(arrival, reply),
-        check_space(arrival, reply)})
+        check_reports(context_, model, arrival, reply, reports), blocks.check(arrival, reply)})
     if (!broken.empty())
       context_.fail(std::string(broken) + ": " + at.name() + " replies " + text_of(reply) + " to " +
                     text_of(arrival.request));
   model.on_replied(arrival, reply);
+  if (arrival.request.op == Op::pull) space_[at.id() - 1].on_pull_ended(reply.vid);
   reply.id = arrival.request.id;
   post({at.id(), to, std::move(reply)});
 }
@@ -160,25 +172,9 @@ void Cluster::tick(Time passed) {
   }
 }
 
-// --- Space
-
 void Cluster::set_free_space(Host& at, std::uint64_t bytes) {
   at.set_free_space(bytes);
-  space_[at.id() - 1] = {.for_pulls = bytes - std::min(bytes, Host::kept_free), .first_copies = {}};
-}
-
-std::string_view Cluster::check_space(const Arrival& arrival, const Reply& reply) {
-  Space& space = space_[arrival.at - 1];
-  const Request& pull = arrival.request;
-  if (context_.plan.drives || context_.plan.shards || context_.plan.rot) return {};
-  if (space.first_copies.erase(arrival.number) == 0 || reply.status != Status::ok) return {};
-  std::erase_if(space.first_copies, [&](std::uint64_t other) { return model.arrival(other).request.vid == pull.vid; });
-  for (std::uint32_t block = 0; block < used_blocks; ++block) {
-    if (tag_of(contents.block(pull.vid, pull.version, arrival.at, block).bytes()) == 0) continue;
-    if (space.for_pulls < limits::block_size) return "pulls use the reserve";
-    space.for_pulls -= limits::block_size;
-  }
-  return {};
+  space_[at.id() - 1] = SpaceRule(bytes - std::min(bytes, Host::kept_free));
 }
 
 // --- The cluster state

@@ -1,13 +1,11 @@
 // The replicas, the messages between them and the owner, and the rules that judge each reply.
-//
-// Besides the rules of reply_rules.hpp and block_rules.hpp: pulls that keep the reserve store no more than the free
-// space beyond it, however many are in flight. That is checked for first copies at nodes with one drive and one shard.
 #pragma once
 #include <functional>
 
 #include "sim/replicas/block_rules.hpp"
 #include "sim/replicas/host.hpp"
 #include "sim/replicas/reply_rules.hpp"
+#include "sim/replicas/space_rule.hpp"
 
 namespace sd::sim::replicas {
 
@@ -34,6 +32,7 @@ class Cluster {
   void set_free_space(Host& at, std::uint64_t bytes);
 
   std::function<void(NodeId from, const Reply&)> to_owner;
+  std::function<void(const Request&)> before_pull;
   std::deque<Host> hosts;
   Contents contents;
   Model model;
@@ -45,22 +44,18 @@ class Cluster {
     std::variant<Request, Reply> message;
     std::uint64_t due = 0;  // a step of the run
   };
-  struct Space {
-    std::uint64_t for_pulls = Host::plenty;
-    std::set<std::uint64_t> first_copies;  // arrivals of pulls
-  };
 
   void post(Packet&& packet);
+  void repeat_after(NodeId to, const Request& request);
   void deliver(Packet&& packet);
   void deliver_next(std::size_t position);
   void on_reply(Host& at, NodeId to, Reply&& reply, const Reports& reports);
-  std::string_view check_space(const Arrival& arrival, const Reply& reply);
   void publish_state();
 
   Context& context_;
   std::vector<Packet> in_flight_;  // oldest first
   std::vector<Packet> old_;        // may come again
-  std::array<Space, max_nodes> space_;
+  std::array<SpaceRule, max_nodes> space_;
   std::array<bool, max_nodes> may_be_refused_{};  // a fetch of this node, once for each pull
 };
 

@@ -11,14 +11,17 @@ Faults::Faults(Context& context, Cluster& cluster) : context_(context), cluster_
   add(true, 2, &Faults::change_state);
   add(plan.removals, 1, &Faults::replace_vdi);
   add(plan.drives, 8, &Faults::empty_drive);
-  add(plan.tight, 4, &Faults::limit_space);
+  add(plan.tight, 2, &Faults::limit_space);
   add(plan.rot, 12, &Faults::damage_block);
   add(plan.rot, 1, &Faults::fail_reads);
   add(plan.crashes, 2, &Faults::crash);
   add(plan.lost_metadata, 1, &Faults::damage_metadata);
-  add(plan.lost_writes, 1, &Faults::lose_writes);
+  add(plan.lost_writes, 2, &Faults::lose_writes);
   add(plan.lost_drives, 1, &Faults::lose_drive);
   for (Host& at : cluster.hosts) at.files().inject = [this, &at](const DiskOp& op) { return on_read(at, op); };
+  cluster.before_pull = [this](const Request& pull) { damage_source(pull); };
+  for (Host& at : cluster.hosts)
+    if (plan.tight) limit_space(at);
 }
 
 void Faults::strike() {
@@ -30,7 +33,10 @@ void Faults::strike() {
 
 void Faults::end() {
   failing_reads_ = {};
-  for (Host& at : cluster_.hosts) cluster_.set_free_space(at, Host::plenty);
+  for (Host& at : cluster_.hosts) {
+    cluster_.set_free_space(at, Host::plenty);
+    for (std::uint32_t i = 0; i < context_.plan.objects && context_.plan.rot; ++i) damage_block(at);
+  }
 }
 
 void Faults::stall(Host& at) { at.stalls_until = context_.hash.steps() + context_.below(60); }
@@ -47,14 +53,13 @@ void Faults::replace_vdi(Host& /*at*/) { cluster_.create_vdi(context_.some_vdi()
 // --- Drives
 
 void Faults::empty_drive(Host& at) {
-  const std::uint8_t emptied = at.drives()[context_.below(at.drives().size())];
-  context_.trace(at.name(), [&] { return "empties drive " + std::to_string(emptied); });
-  for (const std::uint8_t drive : at.drives()) at.disks().empty(drive, drive == emptied);
+  at.empty_drive(at.drives()[context_.below(at.drives().size())]);
   at.tick();
 }
 
 void Faults::limit_space(Host& at) {
-  const std::uint64_t beyond_reserve = std::uint64_t{context_.below(3)} * limits::chunk_size;
+  const std::uint64_t beyond_reserve = 
+      std::uint64_t{context_.below(3)} * limits::chunk_size + (context_.one_in(2) ? limits::object_size : 0);
   const std::uint64_t bytes = context_.one_in(6) ? 0 : Host::kept_free + beyond_reserve;
   context_.trace(at.name(), [&] { return "has " + std::to_string(bytes) + " free bytes"; });
   cluster_.set_free_space(at, bytes);
@@ -72,8 +77,15 @@ void Faults::note_damage(Host& at, FileId file, std::uint32_t block) {
   cluster_.blocks.on_damage(vid, at.id(), block, offset < bytes.size() ? tag_of(bytes.subspan(offset)) : 0);
 }
 
-void Faults::damage_block(Host& at) {
-  const Vid vid = context_.some_vdi();
+void Faults::damage_source(const Request& pull) {
+  if (!context_.plan.rot || context_.one_in(2)) return;
+  damage(cluster_.host(pull.strips.empty() ? pull.source : pull.strips[context_.below(pull.strips.size())].member),
+         pull.vid);
+}
+
+void Faults::damage_block(Host& at) { damage(at, context_.some_vdi()); }
+
+void Faults::damage(Host& at, Vid vid) {
   const std::uint32_t block = (context_.one_in(4) ? limits::blocks_per_chunk - 1 : 0) + context_.below(4);
   const std::size_t offset = (std::size_t{block} * limits::block_size) + 8 + context_.below(limits::block_size - 8);
   for (const std::uint8_t drive : at.drives()) {

@@ -10,7 +10,7 @@ class Faults {
 
   // One of those that the plan has.
   void strike();
-  // All drives have space and can be read again.
+  // All drives have space and can be read again. Some blocks are left damaged.
   void end();
 
  private:
@@ -19,6 +19,8 @@ class Faults {
   FileId file_of(FileKind kind, Vid vid, const Host& at, std::uint8_t drive) const;
   Status on_read(Host& at, const DiskOp& op);
   void note_damage(Host& at, FileId file, std::uint32_t block);
+  void damage(Host& at, Vid vid);
+  void damage_source(const Request& pull);
   void restart(Host& at, bool power, const std::function<void()>& meanwhile);
 
   void stall(Host& at);

@@ -4,7 +4,8 @@ namespace sd::sim::replicas {
 
 Host::Host(Context& context, NodeId id) : context_(context), id_(id), files_(context.pool, context.random.next()) {
   files_.durability.disable();  // see sim/store
-  options_.journal_bytes = 1U << 20;
+  options_.journal_bytes = context.plan.wide ? 1U << 20 : 256U << 10;
+  options_.max_batch_bytes = options_.journal_bytes / 8;
   options_.preallocate_journal = false;
   options_.replay_window_bytes = options_.probe_bytes = 64U << 10;
   options_.apply_delay = milliseconds(1 + context.below(200));
@@ -108,6 +109,11 @@ void Host::settle() {
 
 void Host::set_free_space(std::uint64_t bytes) {
   for (const std::uint8_t number : drives_) disks_->set_space(number, bytes, plenty);
+}
+
+void Host::empty_drive(std::uint8_t number) {
+  context_.trace(name(), [&] { return "empties drive " + std::to_string(number); });
+  for (const std::uint8_t drive : drives_) disks_->empty(drive, drive == number);
 }
 
 void Host::lose_drive(std::uint8_t number) {

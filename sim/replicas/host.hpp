@@ -29,6 +29,7 @@ class Host {
   bool take_was_copying() { return std::exchange(was_copying_, replica_->pulling() > 0); }
 
   void set_free_space(std::uint64_t bytes);
+  void empty_drive(std::uint8_t number);  // and no other
   void lose_drive(std::uint8_t number);
 
   [[nodiscard]] NodeId id() const { return id_; }

@@ -6,7 +6,7 @@ static void raise_to(Version& version, Version least) { version = std::max(versi
 
 bool Model::binds(const Arrival& arrival) {
   const Copy& now = copy(arrival.request.vid, arrival.at);
-  return now.void_round == 0 && arrival.number >= now.since;
+  return !now.is_void && arrival.number >= now.since;
 }
 
 void Model::release(Copy& copy) {
@@ -23,6 +23,7 @@ void Model::on_sent(NodeId to, const Request& request) {
   raise_to(sent_to.committed, request.op == Op::settle ? request.version : request.settled);
   if (request.op == Op::collect || (is_change(request) && request.previous == Version{})) {
     release(sent_to);
+    sent_to.is_void = true;
     sent_to.void_round = std::max(request.version, request.previous).generation;
   }
 }
@@ -50,8 +51,8 @@ void Model::on_replied(const Arrival& arrival, const Reply& reply) {
   const bool is_round = request.version.log_index() == request.generation;
   const bool ends_void = is_change(request) ? request.version.generation == here.void_round
                                             : request.op == Op::query && request.version.generation > here.void_round;
-  if (here.void_round != 0 && is_round && ends_void && arrival.number >= here.since) {
-    here.void_round = 0;
+  if (here.is_void && is_round && ends_void && arrival.number >= here.since) {
+    here.is_void = false;
     here.since = arrival.number;
   }
   if (!binds(arrival)) return;

@@ -20,8 +20,9 @@ struct Copy {
   Version replaced;   // pull or exclusion: an older copy may become incomplete
   Version committed;  // of a strip
 
-  // A removal or first write of this round may take effect at any time, so nothing is promised. 0: none may.
+  // Nothing is promised while the last removal or first write, which is of this round, may still take effect.
   std::uint64_t void_round = 0;
+  bool is_void = false;
   std::uint64_t since = 0;     // replies to earlier arrivals promise nothing
   bool lost_metadata = false;  // at some time
   bool on_lost_drive = false;  // perhaps, and the object has not been clean since

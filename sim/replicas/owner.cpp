@@ -66,6 +66,7 @@ void Owner::on_reply(NodeId from, const Reply& reply) {
     peer.is_current = true;
     peer.is_pulled = false;
   }
+  has_seen_damage_ = has_seen_damage_ || reply.damaged != 0;
   waiting_.erase(found);
 }
 
@@ -126,10 +127,13 @@ void Owner::step() {
   follow_generation();
   if (is_waiting() && phase_ == Phase::peered && context_.one_in(24)) give_up();
   if (is_waiting()) return;
-  if (phase_ == Phase::peering) return decide();
-  if (phase_ == Phase::unpeered || current().size() < context_.plan.redundancy.data) return peer();
-  act();
-  if (is_waiting() && context_.one_in(8)) peer_at_once();
+  if (phase_ == Phase::peering)
+    decide();
+  else if (phase_ == Phase::unpeered || current().size() < context_.plan.redundancy.data)
+    return peer();
+  else
+    act();
+  if (is_waiting() && context_.one_in(head_.sequence <= 2 ? 2 : 8)) peer_at_once();
 }
 
 void Owner::peer_at_once() {
@@ -138,13 +142,14 @@ void Owner::peer_at_once() {
 }
 
 void Owner::act() {
+  if (const NodeId last = std::exchange(inspected_, 0); last != 0 && has_seen_damage_) return repair(last);
   const NodeId node = context_.some_node();
   const std::uint32_t choice = context_.below(16);
   if (!peers_[node - 1].is_current && choice < 12) return catch_up(node);
   if (choice < 7) return write();
-  if (choice < 9) return inspect(node);
+  if (choice < 9) return inspect(inspected_ = node);
   if (choice < 11 && context_.plan.rot) return repair(node);
-  if (choice == 11 && context_.plan.removals && current().size() > context_.plan.redundancy.data) return remove(node);
+  if (choice == 11 && context_.plan.removals) return remove(node);
   if (choice == 12) return send(node, request(Op::flush, node));
   if (choice == 13) return commit();
 }
@@ -160,10 +165,9 @@ void Owner::write() {
 }
 
 void Owner::write_once(Version known) {
-  const bool is_wide = context_.plan.wide || context_.plan.tight;
   Contents::Change change{.vid = vid_, .version = {round_.generation, head_.sequence + 1}, .previous = head_};
   change.first = (context_.one_in(4) ? limits::blocks_per_chunk - 1 : 0) + context_.below(3);
-  change.count = 1 + context_.below(is_wide && context_.one_in(3) ? limits::blocks_per_chunk - 1 : 2);
+  change.count = 1 + context_.below(context_.plan.wide && context_.one_in(3) ? limits::blocks_per_chunk - 1 : 2);
   change.zeros = context_.one_in(8);
   if (context_.plan.coded && !change.zeros) change.spared = context_.below(3);
   cluster_.contents.add(change);
@@ -198,7 +202,8 @@ void Owner::catch_up(NodeId node) {
   // Only a new round keeps a late first write from replacing an incomplete copy.
   if (has_written_) return this->peer();
   if (context_.plan.coded && committed_ != head_) return commit();
-  if (context_.plan.level < reserve_level || !context_.one_in(peer.is_pulled ? 2 : 8)) return pull(node);
+  if (context_.plan.level < reserve_level || !context_.one_in(peer.is_pulled ? 2 : 6)) return pull(node);
+  if (context_.one_in(2)) pull(node);  // and it does not wait for that
   has_copied_ = true;
   peer.excluded = head_;
   Request exclusion = request(Op::exclude, node);
@@ -241,6 +246,7 @@ void Owner::repair(NodeId node) {
 }
 
 void Owner::inspect(NodeId node) {
+  has_seen_damage_ = false;
   for (std::uint32_t chunk = 0; chunk < used_chunks; ++chunk) {
     Request fetch = request(Op::fetch, node);
     fetch.offset = chunk * limits::chunk_size;
@@ -250,10 +256,12 @@ void Owner::inspect(NodeId node) {
 }
 
 void Owner::remove(NodeId node) {
+  const bool is_everywhere = context_.one_in(3);
   Request removal = request(Op::collect, node);
   removal.version = head_;
   removal.previous = next_round();
-  send(node, std::move(removal));
+  for (NodeId each = 1; each <= context_.nodes(); ++each)
+    if (each == node || is_everywhere) send(each, removal);
   phase_ = Phase::unpeered;
 }
 

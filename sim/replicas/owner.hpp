@@ -66,6 +66,8 @@ class Owner {
   Version round_;
   enum class Phase : std::uint8_t { unpeered, peering, peered } phase_ = Phase::unpeered;
   bool has_written_ = false;  // in this round
+  NodeId inspected_ = 0;      // by the last requests
+  bool has_seen_damage_ = false;
   Version head_, committed_;
   std::array<Peer, max_nodes> peers_;
   std::uint64_t requests_ = 0;

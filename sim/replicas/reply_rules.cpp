@@ -9,6 +9,12 @@ bool is_caused_by_loss(const Context& context, const Losses& lost, const Request
   return request.op == Op::query && (lost.drive || (lost.writes_through != 0 && context.plan.level < lost_disk_level));
 }
 
+// A query has not shown this write, and nothing can have removed it before.
+bool is_fenced(const Copy& copy, Version write) {
+  return write.generation < copy.fenced_round && write > copy.fenced_at && write.generation >= copy.void_round &&
+         write >= copy.replaced && write.log_index() == copy.fenced_round >> Version::round_bits;
+}
+
 std::string_view check_status(const Context& context, const Arrival& arrival, const Copy& now, const Reply& reply) {
   const Request& request = arrival.request;
   if (reply.status == Status::io_error && !context.plan.lost_drives) return "an I/O error has no cause";
@@ -41,17 +47,18 @@ std::string_view check_shown_version(const Context& context, const Arrival& arri
 }  // namespace
 
 std::string_view check_versions(const Context& context, Model& model, const Arrival& arrival, const Reply& reply) {
-  if (!model.binds(arrival)) return {};
   const Request& request = arrival.request;
   const Copy& now = model.copy(request.vid, arrival.at);
+  if (is_change(request) && reply.status == Status::ok && is_fenced(now, request.version))
+    return "a write takes effect after the query of a later round";
+  if (!model.binds(arrival)) return {};
   if (const std::string_view broken = check_status(context, arrival, now, reply); !broken.empty()) return broken;
   const bool may_be_incomplete = now.lost_metadata || arrival.before.floor < now.replaced;
   if (reply.incomplete && reply.generation != 0 && !may_be_incomplete &&
       !is_caused_by_loss(context, model.losses(arrival.at), request))
     return "a copy is incomplete without a cause";
-  if (is_change(request) && reply.status == Status::ok && request.version.generation < now.fenced_round &&
-      request.version > now.fenced_at)
-    return "a write takes effect after the query of a later round";
+  if (request.op == Op::pull && reply.status == Status::ok && request.version <= arrival.before.excluded)
+    return "a pull completes a copy that is excluded";
   if (is_change(request) && reply.status == Status::behind && !may_be_incomplete && request.previous != Version{} &&
       request.previous == arrival.before.floor && request.version == now.offered)
     return "a replica refuses the write that follows its version";

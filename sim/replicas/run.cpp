@@ -81,20 +81,21 @@ class Run {
   }
 
   void empty_drives() {
-    Host& at = cluster_.host(context_.some_node());
-    if (at.drives().size() < 2) return;
     // This ends late pulls, which would make copies incomplete.
     cluster_.begin_epoch();
     query_all();
-    const auto staying = std::ranges::count_if(owners_, [&](const Owner& owner) { return !owner.can_move(at.id()); });
-    const auto infos = at.disks().infos();
-    const std::uint8_t emptied = std::ranges::max(infos, {}, &Disks::Info::objects).number;
-    context_.trace(at.name(), [&] { return "empties drive " + std::to_string(emptied); });
-    for (const std::uint8_t drive : at.drives()) at.disks().empty(drive, drive == emptied);
-    await("a drive of " + at.name() + " is never emptied", [&] {
-      const auto now = at.disks().infos();
-      return std::cmp_less_equal(std::ranges::find(now, emptied, &Disks::Info::number)->objects, staying);
-    });
+    std::array<std::uint8_t, max_nodes> emptied{};
+    for (Host& at : cluster_.hosts) {
+      emptied[at.id() - 1] = std::ranges::max(at.disks().infos(), {}, &Disks::Info::objects).number;
+      at.empty_drive(emptied[at.id() - 1]);
+    }
+    const auto is_emptied = [&](Host& at) {
+      const auto staying = std::ranges::count_if(owners_, [&](const Owner& owner) { return !owner.can_move(at.id()); });
+      const auto infos = at.disks().infos();
+      return infos.size() == 1 ||
+             std::cmp_less_equal(std::ranges::find(infos, emptied[at.id() - 1], &Disks::Info::number)->objects, staying);
+    };
+    await("a drive is never emptied", [&] { return std::ranges::all_of(cluster_.hosts, is_emptied); });
     query_all();
   }
 

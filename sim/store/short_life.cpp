@@ -67,11 +67,11 @@ Status ShortLife::on_operation(const DiskOp& op) {
   return is_of_object && !bench_.disk.exists(op.file) && count_files() >= most_files_ ? Status::no_space : Status::ok;
 }
 
-void ShortLife::grow() {
+void ShortLife::grow(bool is_large) {
   StoreOptions& options = bench_.options();
   if (options.extent_bytes > 2 * min_extent_bytes) return;
   // Only a large step moves the log.
-  options.extent_bytes += below(bench_.store->ready() ? 16 : 2) == 0 ? 15U << 20 : (64 + below(256)) * block_size;
+  options.extent_bytes += is_large ? 22U << 20 : (64 + below(256)) * block_size;
   options.may_move_log = true;
   note("the drive grows to " + std::to_string(options.extent_bytes));
   bench_.disk.enlarge({FileKind::extents}, options.extent_bytes);
@@ -119,7 +119,7 @@ void ShortLife::open() {
   while (below(2) == 0) {
     if (below(2) == 0) good_syncs_ = below(4);
     bench_.start(below(6));
-    if (plan_.grows && !bench_.store->failed() && below(2) == 0) grow();
+    if (plan_.grows && !bench_.store->failed() && below(2) == 0) grow(below(8) == 0);
     take_steps(below(12));
     crash(below(3) == 0);
   }
@@ -134,6 +134,12 @@ void ShortLife::create() {
   if (StoreOptions& options = bench_.options(); plan_.extents) {
     options.extent_bytes = min_extent_bytes;
     bench_.disk.create({options.journal_bytes, options.extent_bytes});
+  }
+  if (plan_.grows && !plan_.full) {
+    bench_.start(1 + below(4));
+    grow(true);
+    take_steps(below(10));
+    crash(false);
   }
   open();
 }
@@ -194,7 +200,7 @@ void ShortLife::operate() {
   } else if (choice == 13) {
     list();
   } else if (plan_.grows && choice == 14) {
-    grow();
+    grow(below(16) == 0);
     for (std::uint32_t left = below(6); left > 0; --left) change(below(objects_.size()), false);
   } else {
     crash(below(2) == 0);

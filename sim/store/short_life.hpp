@@ -42,7 +42,7 @@ class ShortLife {
   void take_steps(std::uint32_t steps);
   std::optional<StoreDone> await();
   void create();
-  void grow();
+  void grow(bool is_large);
   void operate();
   void change(std::uint32_t index, bool removes);
   bool flush();

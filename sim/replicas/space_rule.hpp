@@ -1,0 +1,41 @@
+// The pulls that keep a node's reserve do not count on the same free space: all chunks that those in flight have asked
+// for would fit beyond the reserve.
+//
+// Not checked: copies that have blocks already, strips, and nodes with several drives or shards.
+#pragma once
+#include <bit>
+#include <map>
+
+#include "core/drives/disks.hpp"
+#include "sim/replicas/context.hpp"
+
+namespace sd::sim::replicas {
+
+class SpaceRule {
+ public:
+  SpaceRule() = default;
+  explicit SpaceRule(std::uint64_t beyond_reserve) : most_chunks_(beyond_reserve / limits::chunk_size) {}
+
+  void on_pull(const Plan& plan, const Request& pull, const Disks& disks) {
+    if (!pull.keep_reserve || plan.coded || plan.drives || plan.shards) return;
+    const auto is_empty = [](const AllocatedObject& each) { return each.allocation.known && each.allocation.blocks == 0; };
+    if (std::ranges::all_of(disks.allocations(pull.oid, Oid{pull.oid.value + 1}, 1).objects, is_empty))
+      asked_.try_emplace(pull.vid);
+  }
+  void on_pull_ended(Vid vid) { asked_.erase(vid); }
+
+  // The node sends this request. Returns what is wrong, or nothing.
+  std::string_view check_fetch(const Request& request) {
+    if (request.op != Op::fetch || !asked_.contains(request.vid)) return {};
+    asked_[request.vid] |= 1ULL << request.offset / limits::chunk_size;
+    std::uint64_t chunks = 0;
+    for (const auto& [vid, bits] : asked_) chunks += std::popcount(bits);
+    return chunks > most_chunks_ ? "pulls count on more space than there is beyond the reserve" : "";
+  }
+
+ private:
+  std::uint64_t most_chunks_ = UINT64_MAX;
+  std::map<Vid, std::uint64_t> asked_;  // a bit for each chunk
+};
+
+}  // namespace sd::sim::replicas
