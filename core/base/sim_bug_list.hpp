@@ -444,6 +444,8 @@
   X(move_forgets_own_writes, "a write that this owner has interrupted is applied again after its object has moved")   \
   X(read_after_refusal, "a read starts between a refused write and the peering that decides its fate")                \
   X(late_removal_takes_marker, "a repeated removal takes the marker of a replica that has been excluded since")       \
+  X(refused_removal_ends_exclusion, "a late removal is refused, but lets a late pull complete an excluded copy")      \
+  X(gone_source_is_unchanged, "a source whose copy has just gone tells the puller that no chunk has changed")         \
   X(late_replica_has_failed, "a read fails at one replica, and another that was only late is not asked again")        \
   X(delta_needs_bad_drive, "a small erasure-coded write fails if one parity strip cannot be read twice")              \
   X(salvage_trusts_stuck_log, "a salvage succeeds although the log has yet to record the loss of its drive")          \

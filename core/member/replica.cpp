@@ -102,7 +102,7 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
   }
 }
 
-// Answers a request that would undo an exclusion. Also notices when a missing object is removed or begins again.
+// Answers a request that would undo an exclusion.
 bool Replica::is_fenced(NodeId from, const Request& request) {
   const Request::Op op = request.op;
   const bool first_write = (op == Request::Op::write || op == Request::Op::zero) && request.previous == Version{};
@@ -116,7 +116,7 @@ bool Replica::is_fenced(NodeId from, const Request& request) {
     context_.answer(from, context_.reply_to(request, Status::behind, std::nullopt));
     return true;
   }
-  if (first_write || op == Request::Op::collect || op == Request::Op::remove) context_.reserve.forget(request.oid);
+  if (op == Request::Op::collect && SD_BUG(refused_removal_ends_exclusion)) context_.reserve.forget(request.oid);
   return false;
 }
 

@@ -37,6 +37,10 @@ std::uint32_t blocks_of(const cluster::State& state, ObjectKey key) {
   return (bytes + limits::block_size - 1) / limits::block_size;
 }
 
+bool is_whole_at(const ObjectInfo& info, Version version) {
+  return info.exists && !info.incomplete && info.version == version;
+}
+
 void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& reply) {
   if (info.interrupted) reply.cause = Reply::Cause::interrupted;
   if (!info.lost_metadata && reply.blind_through == 0) return;
@@ -113,6 +117,9 @@ void Server::start(NodeId from, Request&& request, bool copying) {
     if (removed_.size() == max_removed) removed_.pop_front();
     removed_.emplace_back(request.oid, request.previous.generation);
   }
+  // A missing object is removed or begins again. A request that was refused above must leave its exclusion in force.
+  if (op == Op::collect || op == Op::remove || (changes(request) && request.previous == Version{}))
+    context_.reserve.forget(request.oid);
   const std::uint64_t id = context_.jobs.insert(Served{from, std::move(request), Step::done});
   begin(id, std::get<Served>(*context_.jobs.find(id)));
 }
@@ -264,6 +271,10 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
   const Request& r = served.request;
   switch (served.step) {
     case Step::done:
+      // The copy may have gone since it was looked at. To the puller that would mean that no chunk has changed.
+      if (r.op == Request::Op::fetch_info && done.status == Status::ok && !is_whole_at(done.info, r.version) &&
+          !SD_BUG(gone_source_is_unchanged))
+        done.status = Status::behind;
       if (r.blocks && done.status == Status::ok) take_block_map(r, done);
       if (r.op == Request::Op::read && done.info.incomplete) context_.tell_owner(id, r);
       answer(served, done.status, done);
@@ -365,7 +376,7 @@ void Server::on_looked_before_write(std::uint64_t id, Served& served, const Stor
 
 bool Server::on_looked_for_puller(std::uint64_t id, Served& served, StoreDone& done) {
   const Request& r = served.request;
-  if (done.status != Status::ok || !done.info.exists || done.info.incomplete || done.info.version != r.version) {
+  if (done.status != Status::ok || !is_whole_at(done.info, r.version)) {
     answer(served, done.status == Status::ok ? Status::behind : done.status, done);
     return true;
   }

@@ -73,6 +73,26 @@ TEST(ReplicaFences, ARemovalOfAnEarlierRoundIsRefused) {
   });
 }
 
+// The removal has not reached every replica, so the owner has kept the object at its old version.
+TEST(ReplicaFences, ARemovalThatIsRefusedLeavesAnExclusionInForce) {
+  expect_only_bug_breaks(SimBug::refused_removal_ends_exclusion, [] {
+    Members m(2);
+    m.set_level(newest_level);
+    m.admit_owner();
+    m.place();
+    m.at(2).write(oid, v1, {}, 0, m.at(2).pattern(block, 1));
+    m.ask(1, request_for(ObjectRequest::Op::query, {Version::generation_of(epoch_index, 2), 0}));
+    EXPECT_EQ(m.ask(1, request_for(ObjectRequest::Op::exclude, v1)).status, Status::ok);
+    ObjectRequest removal = request_for(ObjectRequest::Op::collect, v1);
+    removal.previous = {Version::generation_of(epoch_index, 1), 0};
+    EXPECT_EQ(m.ask(1, std::move(removal)).status, Status::behind);
+    ObjectRequest pull = request_for(ObjectRequest::Op::pull, v1);
+    pull.source = 2;
+    m.ask(1, std::move(pull));
+    return query(m).incomplete;
+  });
+}
+
 TEST(ReplicaFences, AWriteOfASupersededOwnerIsRefused) {
   expect_only_bug_breaks(SimBug::ignore_generation, [] {
     Members m(1);
@@ -87,6 +107,22 @@ TEST(ReplicaFences, AQueryCannotFenceAFutureGeneration) {
     Members m(1);
     m.ask(1, request_for(ObjectRequest::Op::query, {Version::generation_of(epoch_index + 1, 1), 0}));
     return takes_first_write(m);
+  });
+}
+
+// The removal comes after the source has looked at its version, and before it lists the chunks.
+TEST(ReplicaPulls, ASourceWhoseCopyHasGoneDoesNotSayThatNothingHasChanged) {
+  expect_only_bug_breaks(SimBug::gone_source_is_unchanged, [] {
+    Members m(2);
+    EXPECT_TRUE(takes_first_write(m));
+    std::optional<Status> status;
+    m.on_answer = [&](NodeId, const ObjectReply& reply) { status = reply.status; };
+    m.asking = 2;
+    m.send(1, request_for(ObjectRequest::Op::fetch_info, v1));
+    m.asking = members_test::owner;
+    EXPECT_EQ(m.ask(1, request_for(ObjectRequest::Op::collect, v1)).status, Status::ok);
+    query(m);
+    return status == Status::behind;
   });
 }
 

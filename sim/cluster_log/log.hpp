@@ -68,7 +68,7 @@ class Log {
   LockRules locks_;
   std::multimap<std::uint64_t, Proposal> in_flight_;  // by the step at which it arrives
   std::set<std::uint64_t> applied_;                   // Command::number
-  std::deque<Proposal> recent_;  // applied for the first time, oldest first
+  std::deque<Proposal> recent_;                       // applied for the first time, oldest first
   std::uint64_t steps_ = 0, numbers_ = 0;
 };
 

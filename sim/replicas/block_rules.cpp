@@ -62,8 +62,7 @@ std::string_view BlockRules::check(const Arrival& arrival, const Reply& reply) {
   if (request.op == Op::pull) here.changed_at = arrivals_ + 1;
   const auto is_hopeless = [&](std::uint64_t at) { return at >= here.changed_at && at < arrival.number && at != 0; };
   if (request.op == Op::repair && (reply.status == Status::unavailable || reply.status == Status::damaged) &&
-      here.fetched_at >= arrival.number && model_.binds(arrival) &&
-      std::ranges::all_of(here.hopeless_at, is_hopeless))
+      here.fetched_at >= arrival.number && model_.binds(arrival) && std::ranges::all_of(here.hopeless_at, is_hopeless))
     return "a repair searches for blocks that are recorded as lost";
   const bool has_blocks = (request.op == Op::read && reply.status == Status::ok) ||
                           (request.op == Op::fetch && (reply.status == Status::ok || reply.status == Status::damaged));

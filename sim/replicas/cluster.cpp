@@ -25,8 +25,11 @@ void Cluster::send(NodeId to, const Request& request, bool is_new) {
     ++context_.report.operations;
     model.on_sent(to, request);
     blocks.on_sent(to, request);
-    if (request.op == Op::pull) may_be_refused_[to - 1] = context_.plan.rot;
-    if (request.op == Op::pull) before_pull(request);
+    if (request.op == Op::pull) {
+      const bool has_spare_source = request.strips.size() > context_.plan.redundancy.data;
+      may_be_refused_[to - 1] = has_spare_source || context_.one_in(16);
+      before_pull(request);
+    }
     if (request.op == Op::exclude || request.op == Op::collect) repeat_after(to, request);
   }
   post({owner_id, to, request});
@@ -110,7 +113,7 @@ void Cluster::deliver(Packet&& packet) {
     if (packet.to == owner_id) return to_owner(packet.from, *reply);
     blocks.on_fetched(packet.to, *reply);
     // As if the source's store were overloaded.
-    if (context_.one_in(4) && std::exchange(may_be_refused_[packet.to - 1], false)) {
+    if (context_.one_in(2) && std::exchange(may_be_refused_[packet.to - 1], false)) {
       reply->status = Status::busy;
       reply->same = 0;
     }
@@ -120,10 +123,10 @@ void Cluster::deliver(Packet&& packet) {
   auto& request = std::get<Request>(packet.message);
   const Arrival& arrival = model.on_arrived(packet.from, packet.to, request);
   blocks.on_arrived(arrival);
-  if (request.op == Op::pull) space_[packet.to - 1].on_pull(context_.plan, request, at.disks());
+  if (request.op == Op::pull)
+    space_[packet.to - 1].on_pull(context_.plan, request, at.disks(), at.replica().pulling() > 0);
   context_.trace(at.name(), [&] {
-    return "gets #" + std::to_string(arrival.number) + " from " + std::to_string(packet.from) + ": " +
-           text_of(request);
+    return "gets #" + std::to_string(arrival.number) + " from " + std::to_string(packet.from) + ": " + text_of(request);
   });
   request.id = arrival.number;
   at.receive(packet.from, std::move(request));
@@ -222,7 +225,8 @@ void Cluster::create_vdi(Vid vid) {
   vdi.owner = owner_id;
   vdi.created_index = ++context_.state.applied;
   model.on_deleted(vid);
-  context_.trace("log", [&] { return "vdi " + std::to_string(vid) + " is new at " + std::to_string(vdi.created_index); });
+  context_.trace("log",
+                 [&] { return "vdi " + std::to_string(vid) + " is new at " + std::to_string(vdi.created_index); });
   begin_generation(vid);
 }
 

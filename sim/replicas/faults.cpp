@@ -58,7 +58,7 @@ void Faults::empty_drive(Host& at) {
 }
 
 void Faults::limit_space(Host& at) {
-  const std::uint64_t beyond_reserve = 
+  const std::uint64_t beyond_reserve =
       std::uint64_t{context_.below(3)} * limits::chunk_size + (context_.one_in(2) ? limits::object_size : 0);
   const std::uint64_t bytes = context_.one_in(6) ? 0 : Host::kept_free + beyond_reserve;
   context_.trace(at.name(), [&] { return "has " + std::to_string(bytes) + " free bytes"; });
@@ -73,14 +73,15 @@ void Faults::note_damage(Host& at, FileId file, std::uint32_t block) {
   const std::span<const std::byte> bytes = at.files().view(file);
   const std::size_t offset = std::size_t{block} * limits::block_size;
   const Vid vid = Oid{file.id}.vid();
-  context_.trace(at.name(), [&] { return "damage in vdi " + std::to_string(vid) + ", block " + std::to_string(block); });
+  context_.trace(at.name(),
+                 [&] { return "damage in vdi " + std::to_string(vid) + ", block " + std::to_string(block); });
   cluster_.blocks.on_damage(vid, at.id(), block, offset < bytes.size() ? tag_of(bytes.subspan(offset)) : 0);
 }
 
 void Faults::damage_source(const Request& pull) {
   if (!context_.plan.rot || context_.one_in(2)) return;
-  damage(cluster_.host(pull.strips.empty() ? pull.source : pull.strips[context_.below(pull.strips.size())].member),
-         pull.vid);
+  const NodeId source = pull.strips.empty() ? pull.source : pull.strips[context_.below(pull.strips.size())].member;
+  for (std::uint32_t left = 1 + context_.below(4); left > 0; --left) damage(cluster_.host(source), pull.vid);
 }
 
 void Faults::damage_block(Host& at) { damage(at, context_.some_vdi()); }

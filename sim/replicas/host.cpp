@@ -59,7 +59,9 @@ void Host::tick() {
   replica_->rebalance(context_.now, fx);
 }
 
-bool Host::is_busy() const { return files_.in_flight() > 0 || (shard_ && (shard_->has_orders() || shard_->has_news())); }
+bool Host::is_busy() const {
+  return files_.in_flight() > 0 || (shard_ && (shard_->has_orders() || shard_->has_news()));
+}
 
 void Host::work() {
   const std::uint32_t first = shard_ ? context_.below(3) : 0;

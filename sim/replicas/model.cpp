@@ -4,6 +4,8 @@ namespace sd::sim::replicas {
 
 static void raise_to(Version& version, Version least) { version = std::max(version, least); }
 
+static Version after(Version version) { return {version.generation, version.sequence + 1}; }
+
 bool Model::binds(const Arrival& arrival) {
   const Copy& now = copy(arrival.request.vid, arrival.at);
   return !now.is_void && arrival.number >= now.since;
@@ -18,6 +20,9 @@ void Model::release(Copy& copy) {
 
 void Model::on_sent(NodeId to, const Request& request) {
   Copy& sent_to = copy(request.vid, to);
+  // A strip that poses as incomplete is rebuilt, although it may have that version pending.
+  if (request.op == Op::pull && request.strip != 0 && !request.damaged && context_.plan.level < lost_disk_level)
+    raise_to(sent_to.replaced, after(sent_to.offered));
   if (is_change(request) || request.op == Op::pull) raise_to(sent_to.offered, request.version);
   if (request.op == Op::pull || request.op == Op::exclude) raise_to(sent_to.replaced, request.version);
   raise_to(sent_to.committed, request.op == Op::settle ? request.version : request.settled);
@@ -88,9 +93,10 @@ void Model::on_lost_drive(NodeId node) {
   losses(node).was_clean_alone = false;
   for (auto& copies : copies_) {
     Copy& here = copies[node - 1];
-    const bool was_stored = here.is_stored();
+    const bool was_stored = here.is_stored() || here.on_lost_drive;
     release(here);
     here.on_lost_drive = was_stored;
+    raise_to(here.replaced, after(here.offered));  // a move from that drive leaves an incomplete copy
   }
 }
 

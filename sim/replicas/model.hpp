@@ -28,7 +28,7 @@ struct Copy {
   bool on_lost_drive = false;  // perhaps, and the object has not been clean since
 
   [[nodiscard]] bool may_be_incomplete() const { return lost_metadata || floor < replaced; }
-  [[nodiscard]] bool is_stored() const { return floor != Version{} || excluded != Version{} || on_lost_drive; }
+  [[nodiscard]] bool is_stored() const { return floor != Version{} || excluded != Version{}; }
   [[nodiscard]] bool is_whole_at(Version version) const {
     return floor == version && offered == version && !may_be_incomplete();
   }

@@ -32,7 +32,7 @@ void Owner::follow_generation() {
   if (std::exchange(generation_, generation) == generation) return;
   give_up();
   rounds_ = 0;
-  has_copied_ = false;
+  copied_ = {};
 }
 
 void Owner::tick() {
@@ -65,6 +65,7 @@ void Owner::on_reply(NodeId from, const Reply& reply) {
   if (op == Op::pull && is_ok) {
     peer.is_current = true;
     peer.is_pulled = false;
+    pulled_ = from;
   }
   has_seen_damage_ = has_seen_damage_ || reply.damaged != 0;
   waiting_.erase(found);
@@ -113,10 +114,10 @@ void Owner::decide() {
   for (const Peer& peer : peers)
     if (!peer.reported.is_marker()) head_ = std::max(head_, peer.reported);
   for (Peer& peer : peers) peer.is_current = peer.is_complete && peer.reported == head_;
-  if (current().size() >= context_.plan.redundancy.data) return;
-  // A first write promises that nothing was ever there, so no pull may be in flight.
-  if (has_copied_) return cluster_.begin_generation(vid_);
-  head_ = {};
+  if (current().size() < context_.plan.redundancy.data) head_ = {};
+  // No pull of a version that is given up may be in flight.
+  if (head_ < copied_) return cluster_.begin_generation(vid_);
+  if (head_ != Version{}) return;
   for (Peer& peer : peers) peer.is_current = true;
   write();
 }
@@ -125,7 +126,7 @@ void Owner::decide() {
 
 void Owner::step() {
   follow_generation();
-  if (is_waiting() && phase_ == Phase::peered && context_.one_in(24)) give_up();
+  if (is_waiting() && phase_ == Phase::peered && context_.one_in(context_.plan.impatient ? 24 : 400)) give_up();
   if (is_waiting()) return;
   if (phase_ == Phase::peering)
     decide();
@@ -133,7 +134,7 @@ void Owner::step() {
     return peer();
   else
     act();
-  if (is_waiting() && context_.one_in(head_.sequence <= 2 ? 2 : 8)) peer_at_once();
+  if (is_waiting() && context_.one_in(head_.sequence <= 2 ? 2 : context_.plan.impatient ? 8 : 32)) peer_at_once();
 }
 
 void Owner::peer_at_once() {
@@ -143,6 +144,7 @@ void Owner::peer_at_once() {
 
 void Owner::act() {
   if (const NodeId last = std::exchange(inspected_, 0); last != 0 && has_seen_damage_) return repair(last);
+  if (const NodeId last = std::exchange(pulled_, 0); last != 0 && context_.plan.rot) return inspect(inspected_ = last);
   const NodeId node = context_.some_node();
   const std::uint32_t choice = context_.below(16);
   if (!peers_[node - 1].is_current && choice < 12) return catch_up(node);
@@ -157,7 +159,10 @@ void Owner::act() {
 void Owner::write() {
   has_written_ = true;
   const std::vector<NodeId> nodes = current();
-  if (nodes.size() > context_.plan.redundancy.data && context_.one_in(3))
+  // Where space is tight, one node has to copy all objects.
+  if (context_.plan.tight && head_ == Version{})
+    peers_.front().is_current = false;
+  else if (nodes.size() > context_.plan.redundancy.data && context_.one_in(3))
     peers_[nodes[context_.below(nodes.size())] - 1].is_current = false;
   const Version known = head_;
   do write_once(known);
@@ -204,7 +209,7 @@ void Owner::catch_up(NodeId node) {
   if (context_.plan.coded && committed_ != head_) return commit();
   if (context_.plan.level < reserve_level || !context_.one_in(peer.is_pulled ? 2 : 6)) return pull(node);
   if (context_.one_in(2)) pull(node);  // and it does not wait for that
-  has_copied_ = true;
+  copied_ = head_;
   peer.excluded = head_;
   Request exclusion = request(Op::exclude, node);
   exclusion.version = head_;
@@ -218,7 +223,7 @@ void Owner::pull(NodeId node) {
   std::erase(sources, node);
   if (sources.empty()) return;
   std::ranges::rotate(sources, sources.begin() + context_.below(sources.size()));
-  has_copied_ = true;
+  copied_ = head_;
   peer.is_pulled = !peer.is_current;
   Request pull = request(Op::pull, node);
   pull.version = head_;

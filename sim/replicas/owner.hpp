@@ -61,12 +61,12 @@ class Owner {
   Cluster& cluster_;
   Vid vid_;
   std::uint64_t generation_ = 0;
-  bool has_copied_ = false;  // a pull or exclusion was sent in this generation
+  Version copied_;  // the newest one of a pull or exclusion in this generation
   std::uint32_t rounds_ = 0;
   Version round_;
   enum class Phase : std::uint8_t { unpeered, peering, peered } phase_ = Phase::unpeered;
-  bool has_written_ = false;  // in this round
-  NodeId inspected_ = 0;      // by the last requests
+  bool has_written_ = false;           // in this round
+  NodeId pulled_ = 0, inspected_ = 0;  // by the last requests
   bool has_seen_damage_ = false;
   Version head_, committed_;
   std::array<Peer, max_nodes> peers_;

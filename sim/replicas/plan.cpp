@@ -13,13 +13,14 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 45},
                           Row{"old_level", &Plan::old_level, 30},
                           Row{"wide", &Plan::wide, 10},
                           Row{"little_room", &Plan::little_room, 30},
-                          Row{"tight", &Plan::tight, 20},
+                          Row{"tight", &Plan::tight, 25},
                           Row{"rot", &Plan::rot, 45},
                           Row{"crashes", &Plan::crashes, 40},
                           Row{"lost_metadata", &Plan::lost_metadata, 15},
                           Row{"lost_writes", &Plan::lost_writes, 35},
                           Row{"lost_drives", &Plan::lost_drives, 15},
                           Row{"removals", &Plan::removals, 45},
+                          Row{"impatient", &Plan::impatient, 40},
                           Row{"late", &Plan::late, 75}};
 constexpr Switches<Plan> switches{rows};
 

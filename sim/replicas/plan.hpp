@@ -19,8 +19,9 @@ struct Plan {
   bool lost_metadata = false;
   bool lost_writes = false;  // a node restarts and says that it has lost flushed writes
   bool lost_drives = false;
-  bool removals = false;  // of copies, and of VDIs whose numbers are used again
-  bool late = false;      // messages are lost, delayed and repeated
+  bool removals = false;   // of copies, and of VDIs whose numbers are used again
+  bool impatient = false;  // the owner often stops waiting
+  bool late = false;       // messages are lost, delayed and repeated
 
   Level level = newest_level;
   Redundancy redundancy;  // there is a node for each copy or strip

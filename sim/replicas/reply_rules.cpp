@@ -28,12 +28,14 @@ std::string_view check_status(const Context& context, const Arrival& arrival, co
   return needs_sources ? "" : "a valid request is refused as invalid";
 }
 
-std::string_view check_shown_version(const Context& context, const Arrival& arrival, const Copy& now, const Reply& reply) {
+std::string_view check_shown_version(const Context& context, const Arrival& arrival, const Copy& now,
+                                     const Reply& reply) {
   const Copy& before = arrival.before;
   const bool is_absent = reply.status == Status::not_found || (arrival.request.op == Op::query && !reply.exists);
   // A rebuild drops the pending writes of a strip. If it has no others, it then looks like a leftover.
   if (is_absent && context.plan.coded && before.floor < now.replaced && before.excluded == Version{}) return {};
-  if (is_absent && arrival.request.op == Op::query && before.is_stored()) return "a replica denies a copy or its marker";
+  if (is_absent && arrival.request.op == Op::query && (before.is_stored() || now.on_lost_drive))
+    return "a replica denies a copy or its marker";
   if (reply.incomplete || (reply.status != Status::ok && !is_absent)) return {};
   if (reply.newest() < before.floor) return "a replica denies a version that it has promised";
   if (is_absent) return {};

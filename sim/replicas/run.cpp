@@ -83,6 +83,9 @@ class Run {
   void empty_drives() {
     // This ends late pulls, which would make copies incomplete.
     cluster_.begin_epoch();
+    await("a pull or repair never ends", [&] {
+      return std::ranges::all_of(cluster_.hosts, [](const Host& at) { return at.replica().pulling() == 0; });
+    });
     query_all();
     std::array<std::uint8_t, max_nodes> emptied{};
     for (Host& at : cluster_.hosts) {
@@ -93,7 +96,8 @@ class Run {
       const auto staying = std::ranges::count_if(owners_, [&](const Owner& owner) { return !owner.can_move(at.id()); });
       const auto infos = at.disks().infos();
       return infos.size() == 1 ||
-             std::cmp_less_equal(std::ranges::find(infos, emptied[at.id() - 1], &Disks::Info::number)->objects, staying);
+             std::cmp_less_equal(std::ranges::find(infos, emptied[at.id() - 1], &Disks::Info::number)->objects,
+                                 staying);
     };
     await("a drive is never emptied", [&] { return std::ranges::all_of(cluster_.hosts, is_emptied); });
     query_all();

@@ -1,10 +1,11 @@
 // The pulls that keep a node's reserve do not count on the same free space: all chunks that those in flight have asked
 // for would fit beyond the reserve.
 //
-// Not checked: copies that have blocks already, strips, and nodes with several drives or shards.
+// Not checked: copies that have blocks already, and nodes with shards, which learn of their space late.
 #pragma once
 #include <bit>
 #include <map>
+#include <set>
 
 #include "core/drives/disks.hpp"
 #include "sim/replicas/context.hpp"
@@ -16,10 +17,17 @@ class SpaceRule {
   SpaceRule() = default;
   explicit SpaceRule(std::uint64_t beyond_reserve) : most_chunks_(beyond_reserve / limits::chunk_size) {}
 
-  void on_pull(const Plan& plan, const Request& pull, const Disks& disks) {
-    if (!pull.keep_reserve || plan.coded || plan.drives || plan.shards) return;
-    const auto is_empty = [](const AllocatedObject& each) { return each.allocation.known && each.allocation.blocks == 0; };
-    if (std::ranges::all_of(disks.allocations(pull.oid, Oid{pull.oid.value + 1}, 1).objects, is_empty))
+  void on_pull(const Plan& plan, const Request& pull, const Disks& disks, bool is_copying) {
+    if (!is_copying) {
+      has_earlier_pulls_ = false;
+      begun_.clear();
+      asked_.clear();
+    }
+    if (!begun_.insert(pull.vid).second || has_earlier_pulls_ || !pull.keep_reserve || plan.shards) return;
+    const auto is_empty = [](const AllocatedObject& each) {
+      return each.allocation.known && each.allocation.blocks == 0;
+    };
+    if (std::ranges::all_of(disks.allocations(pull.oid, Oid{pull.oid.value + 1}, SIZE_MAX).objects, is_empty))
       asked_.try_emplace(pull.vid);
   }
   void on_pull_ended(Vid vid) { asked_.erase(vid); }
@@ -35,6 +43,8 @@ class SpaceRule {
 
  private:
   std::uint64_t most_chunks_ = UINT64_MAX;
+  bool has_earlier_pulls_ = true;       // they have counted on other space
+  std::set<Vid> begun_;                 // since no pull was in flight: another request may only be a retry
   std::map<Vid, std::uint64_t> asked_;  // a bit for each chunk
 };
 

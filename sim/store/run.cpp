@@ -8,7 +8,8 @@ namespace sd::sim::store {
 
 using Row = Switch<Plan>;
 constexpr std::array rows{Row{"extents", &Plan::extents, 35}, Row{"full", &Plan::full, 30},
-                          Row{"grows", &Plan::grows, 30}, Row{"stray_writes", &Plan::stray_writes, 20}, Row{"short_life", &Plan::short_life, 75}};
+                          Row{"grows", &Plan::grows, 30}, Row{"stray_writes", &Plan::stray_writes, 20},
+                          Row{"short_life", &Plan::short_life, 75}};
 constexpr Switches<Plan> switches{rows};
 
 std::string check_words(const Words& words) { return switches.check(words); }

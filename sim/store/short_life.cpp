@@ -171,7 +171,8 @@ void ShortLife::damage_at_rest() {
   if (!deletes && flushed.empty()) return;
   if (!deletes) {
     note("a batch is damaged");
-    bench_.disk.flip_bit({FileKind::journal}, flushed[flushed.size() - 1 - (choice % flushed.size() / 2)] + 40);
+    const std::uint64_t offset = flushed[flushed.size() - 1 - (choice % flushed.size() / 2)] + 40;
+    if (offset < bench_.disk.view({FileKind::journal}).size()) bench_.disk.flip_bit({FileKind::journal}, offset);
   } else {
     note("the files of object " + std::to_string(choice) + " are deleted");
     for (const FileKind kind : {FileKind::object, FileKind::object_meta})

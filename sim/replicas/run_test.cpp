@@ -1,0 +1,50 @@
+#include "sim/replicas/run.hpp"
+
+#include <gtest/gtest.h>
+
+#include "core/base/planted_bug_test.hpp"
+
+namespace sd::sim::replicas::run_test {
+
+TEST(ReplicasSeeds, KeepAllRulesAndMostRequestsSucceed) {
+  constexpr std::uint64_t seeds = 10;
+  Report sum;
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    const Report report = run_seed(seed, {});
+    ASSERT_EQ(report.what, "") << "seed " << seed;
+    sum.operations += report.operations;
+    sum.errors += report.errors;
+  }
+  EXPECT_GT(sum.operations, 200 * seeds);
+  EXPECT_LT(sum.errors, sum.operations / 2);
+}
+
+TEST(ReplicasSeeds, AreTheSameWithATrace) {
+  struct Lines : TraceSink {
+    void line(Time /*at*/, std::string_view /*lane*/, std::string_view text) override { all += text; }
+    std::string all;
+  } lines;
+  const std::uint64_t hash = run_seed(2, {}).hash;
+  EXPECT_EQ(replicas::run_seed(2, {}, &lines).hash, hash);
+  EXPECT_TRUE(lines.all.contains(": query vdi 1"));
+  EXPECT_NE(run_seed(3, {}).hash, hash);
+}
+
+TEST(ReplicasWords, WinOverTheSeed) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    const Plan plan = plan_of(seed, {"coded=1", "late=0"});
+    EXPECT_TRUE(plan.redundancy.coded() && !plan.late);
+  }
+  EXPECT_EQ(run_seed(1, {"coded=2"}).outcome, Outcome::usage);
+}
+
+// Whether a bug is found does not depend on sanitizers, and they make the search slow.
+#if defined(SD_SIM_BUGS) && defined(NDEBUG)
+TEST(ReplicasSeeds, CatchPlantedBugs) {
+  const std::vector<RecordedBug> bugs{BUGS};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run_seed(seed, {}).outcome != Outcome::ok; });
+}
+#endif
+
+}  // namespace sd::sim::replicas::run_test
