@@ -446,6 +446,8 @@
   X(late_removal_takes_marker, "a repeated removal takes the marker of a replica that has been excluded since")       \
   X(refused_removal_ends_exclusion, "a late removal is refused, but lets a late pull complete an excluded copy")      \
   X(gone_source_is_unchanged, "a source whose copy has just gone tells the puller that no chunk has changed")         \
+  X(move_completes_lost_copy, "a move makes a complete, empty copy of a source that has just lost its metadata")      \
+  X(move_drops_lost_copy, "what an interrupted move has left replaces a copy that has lost its metadata")             \
   X(late_replica_has_failed, "a read fails at one replica, and another that was only late is not asked again")        \
   X(delta_needs_bad_drive, "a small erasure-coded write fails if one parity strip cannot be read twice")              \
   X(salvage_trusts_stuck_log, "a salvage succeeds although the log has yet to record the loss of its drive")          \

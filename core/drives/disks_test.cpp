@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug_list.hpp"
+#include "core/base/planted_bug_test.hpp"
 #include "core/drives/set_aside.hpp"
 #include "core/store/testing/store_bench.hpp"
 
@@ -11,6 +11,11 @@ namespace disks_test {
 
 constexpr Oid oid = Oid::data(1, 0);
 constexpr Version first{1, 1}, second{1, 2};
+
+void damage_metadata(testing::MemoryDisk& disk) {
+  const FileId file{FileKind::object_meta, 0, oid.value};
+  for (std::size_t at = 32; at < disk.view(file).size(); at += limits::block_size) disk.flip_bit(file, at);
+}
 
 // A node's disks and a clock. Every call runs to its end.
 class Node {
@@ -42,6 +47,24 @@ class Node {
     run(store);
     fx_ = {};
     disk_.kill();
+  }
+  // A crash interrupts the move of the object from drive 0 to drive 1. Then its metadata on drive 0 is damaged.
+  void lose_metadata_in_move() {
+    write_alone(0, 1);
+    for (const std::uint8_t number : {0, 1}) {
+      StoreOptions options = testing::small_journal();
+      options.disk = number;
+      Store store(options, pool_, number + 11u);
+      store.open(now_, fx_);
+      run(store);
+      if (number == 1) store.begin_sync(now_, 1, oid, fx_);
+      run(store);
+      store.checkpoint(now_, fx_);
+      run(store);
+      fx_ = {};
+      disk_.kill();
+    }
+    damage_metadata(disk_);
   }
   void start(std::uint8_t count) {
     disks_ = std::make_unique<Disks>(testing::small_journal(), 1, pool_, 7);
@@ -95,11 +118,12 @@ class Node {
     });
     return strips;
   }
-  Version version_of(Oid object) {
+  Version version_of(Oid object) { return info_of(object).version; }
+  ObjectInfo info_of(Oid object) {
     fx_.done.clear();
     disks_->query(now_, 1, object, fx_);
     run(*disks_);
-    return fx_.done.at(0).info.version;
+    return fx_.done.at(0).info;
   }
   // Writes the object and flushes, while the syncs of one drive fail.
   Status flush_with_failing(std::uint8_t number) {
@@ -200,6 +224,35 @@ TEST(Disks, OfDifferentStripsThatCannotMoveTheLaterOneStays) {
       EXPECT_FALSE(node.disks().holds_back(oid));
       EXPECT_EQ(node.disks().strips(oid), std::vector<std::uint8_t>{1});
     }
+}
+
+// Otherwise the node would say that the object was never written.
+TEST(Disks, ACopyWithoutMetadataOutlastsWhatAnInterruptedMoveHasLeft) {
+  expect_only_bug_breaks(SimBug::move_drops_lost_copy, [] {
+    Node node;
+    node.lose_metadata_in_move();
+    node.start(2);
+    node.rebalance();
+    return node.info_of(oid).lost_metadata;
+  });
+}
+
+TEST(ObjectCopies, FailIfTheSourceLosesItsMetadataMeanwhile) {
+  expect_only_bug_breaks(SimBug::move_completes_lost_copy, [] {
+    constexpr std::uint64_t ticket = 1000;
+    testing::StoreBench b(testing::small_journal());
+    b.write(oid, first, {}, 0, b.pattern(limits::block_size, 1));
+    b.checkpoint();
+    const StoreDone source = b.query(oid);
+    damage_metadata(b.disk);
+    b.restart(true);
+    disks::ObjectCopy copy({b.store.get(), oid}, {b.store.get(), oid.remains()}, source, ticket, b.pool,
+                           disks::ObjectCopy::OnDamage::stay);
+    copy.start(b.now, b.fx);
+    while (!copy.on_store(b.now, b.wait(ticket), b.fx)) {
+    }
+    return copy.status() != Status::ok && !b.store->holds(oid.remains());
+  });
 }
 
 TEST(Disks, AnObjectLeavesADiskThatIsEmptied) {

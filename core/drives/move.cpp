@@ -15,6 +15,13 @@ bool is_whole(const StoreDone& done) { return is_here(done) && !done.info.incomp
 bool can_move(const StoreDone& done) { return is_whole(done) && done.pending.empty(); }
 Version newest(const StoreDone& done) { return done.pending.empty() ? done.info.version : done.pending.back().version; }
 
+// A copy without metadata may have had any version. What an interrupted move has left has none, and would pass for a
+// leftover.
+bool is_later_marker(const ObjectInfo& one, const ObjectInfo& other) {
+  if (one.version != other.version || SD_BUG(move_drops_lost_copy)) return one.version > other.version;
+  return one.lost_metadata && !other.lost_metadata;
+}
+
 }  // namespace
 
 void Move::start(Time now, StoreEffects& out) {
@@ -119,7 +126,7 @@ bool Move::on_looked(Time now, const StoreDone& here, StoreEffects& out) {
   }
   const bool are_markers = here.info.incomplete && there_.info.incomplete;
   if (outranks(here, there_) || is_wanted(oid_, LossNote::decode(here.note), holder, there_) ||
-      (are_markers && here.info.version > there_.info.version))
+      (are_markers && is_later_marker(here.info, there_.info)))
     return turn_around(now, out);
   if (auto order = are_markers ? order_to_keep(here, here.info.version.log_index() + 1) : std::nullopt) {
     order->removes = true;

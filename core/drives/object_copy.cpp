@@ -12,6 +12,10 @@ void ObjectCopy::start(Time now, StoreEffects& out) { to_.store->begin_sync(now,
 
 bool ObjectCopy::on_store(Time now, StoreDone&& done, StoreEffects& out) {
   if (step_ == Step::undoing) return true;
+  // The store may have read the source's metadata again since the query. Without it the source seems to have no blocks.
+  if ((step_ == Step::listing || step_ == Step::reading) && done.info.lost_metadata && !source_.info.lost_metadata &&
+      !SD_BUG(move_completes_lost_copy))
+    done.status = Status::io_error;
   const bool is_damaged = step_ == Step::reading && done.status == Status::damaged;
   if (is_damaged ? !may_carry(done) : done.status != Status::ok) {
     status_ = done.status;

@@ -20,9 +20,6 @@ void Model::release(Copy& copy) {
 
 void Model::on_sent(NodeId to, const Request& request) {
   Copy& sent_to = copy(request.vid, to);
-  // A strip that poses as incomplete is rebuilt, although it may have that version pending.
-  if (request.op == Op::pull && request.strip != 0 && !request.damaged && context_.plan.level < lost_disk_level)
-    raise_to(sent_to.replaced, after(sent_to.offered));
   if (is_change(request) || request.op == Op::pull) raise_to(sent_to.offered, request.version);
   if (request.op == Op::pull || request.op == Op::exclude) raise_to(sent_to.replaced, request.version);
   raise_to(sent_to.committed, request.op == Op::settle ? request.version : request.settled);

@@ -203,7 +203,9 @@ void Owner::commit() {
 
 void Owner::catch_up(NodeId node) {
   Peer& peer = peers_[node - 1];
-  if (head_ <= peer.excluded) return write();
+  // At old levels a strip may only pose as incomplete, and take later writes while it is rebuilt.
+  const bool may_pose = context_.plan.coded && context_.plan.level < lost_disk_level && peer.reported == head_;
+  if (head_ <= peer.excluded || may_pose) return write();
   // Only a new round keeps a late first write from replacing an incomplete copy.
   if (has_written_) return this->peer();
   if (context_.plan.coded && committed_ != head_) return commit();

@@ -24,7 +24,9 @@ class Owner {
   void peer();
   void commit();
   void inspect(NodeId node);
-  [[nodiscard]] bool can_move(NodeId node) const { return peers_[node - 1].can_move; }
+  [[nodiscard]] bool can_move(NodeId node) const {
+    return peers_[node - 1].can_move && !cluster_.model.copy(vid_, node).lost_metadata;
+  }
 
  private:
   struct Peer {

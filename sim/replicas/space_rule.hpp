@@ -24,6 +24,7 @@ class SpaceRule {
       asked_.clear();
     }
     if (!begun_.insert(pull.vid).second || has_earlier_pulls_ || !pull.keep_reserve || plan.shards) return;
+    if (plan.coded && pull.previous.sequence != 0) return;  // a pending trim may hide its blocks
     const auto is_empty = [](const AllocatedObject& each) {
       return each.allocation.known && each.allocation.blocks == 0;
     };
