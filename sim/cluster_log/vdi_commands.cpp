@@ -64,11 +64,12 @@ void Proposer::change_layers(const Vdi& vdi) {
 
 void Proposer::convert(const Vdi& vdi) {
   if (vdi.name.starts_with('.')) return;
-  if (vdi.successor == 0)
+  if (const auto move = log_.contents.move(state_, vdi, 1)) log_.propose(*move, one_in(2));
+  const bool cancels = vdi.successor != 0 && one_in(3);
+  if (cancels) propose(AlterVdi{.disk = target_of(state_, vdi), .cancel = true});
+  if (vdi.successor == 0 || (cancels && one_in(2)))
     return propose(AlterVdi{target_of(state_, vdi), static_cast<std::uint8_t>(below(4)),
                             one_in(4) ? two_plus_one : std::uint8_t{0}, some_pool()});
-  if (one_in(3)) return propose(AlterVdi{.disk = target_of(state_, vdi), .cancel = true});
-  if (const auto move = log_.contents.move(state_, vdi, 1)) log_.propose(*move, one_in(2));
   if (one_in(6)) propose(HandOver{vdi.vid, vdi.known_as, state_.generation_of(vdi), any_of(state_.members).first});
   use(vdi);
 }

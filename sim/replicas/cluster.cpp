@@ -62,8 +62,9 @@ void Cluster::repeat_old_message() {
 // An earlier request for the same copy follows this one.
 void Cluster::repeat_after(NodeId to, const Request& request) {
   for (const Packet& packet : old_)
-    if (const auto& old = std::get<Request>(packet.message);
-        packet.to == to && old.vid == request.vid && old.generation == request.generation && context_.one_in(4))
+    if (const auto& old = std::get<Request>(packet.message); packet.to == to && old.vid == request.vid &&
+                                                             old.generation == request.generation &&
+                                                             context_.one_in(is_change(old) ? 4 : 2))
       in_flight_.emplace_back(packet).due = context_.hash.steps() + context_.below(80);
 }
 
@@ -142,7 +143,8 @@ void Cluster::settle(Host& at) {
     }
     blocks.on_fetch(at.id(), request);
     context_.fail(space_[at.id() - 1].check_fetch(request));
-    post({at.id(), to, std::move(request)});
+    post({at.id(), to, request});
+    if (request.op == Op::fetch_info) after_fetch_info(to, request);
   }
   at.fx.requests.clear();
   for (auto& [to, reply] : at.fx.replies) on_reply(at, to, std::move(reply), reports);

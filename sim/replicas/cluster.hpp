@@ -33,6 +33,7 @@ class Cluster {
 
   std::function<void(NodeId from, const Reply&)> to_owner;
   std::function<void(const Request&)> before_pull;
+  std::function<void(NodeId source, const Request&)> after_fetch_info;
   std::deque<Host> hosts;
   Contents contents;
   Model model;

@@ -15,7 +15,7 @@ Faults::Faults(Context& context, Cluster& cluster) : context_(context), cluster_
   add(plan.rot, 12, &Faults::damage_block);
   add(plan.rot, 1, &Faults::fail_reads);
   add(plan.crashes, 2, &Faults::crash);
-  add(plan.lost_metadata, 1, &Faults::damage_metadata);
+  add(plan.lost_metadata, 2, &Faults::damage_metadata);
   add(plan.lost_writes, 2, &Faults::lose_writes);
   add(plan.lost_drives, 1, &Faults::lose_drive);
   for (Host& at : cluster.hosts) at.files().inject = [this, &at](const DiskOp& op) { return on_read(at, op); };
@@ -59,7 +59,7 @@ void Faults::empty_drive(Host& at) {
 
 void Faults::limit_space(Host& at) {
   const std::uint64_t beyond_reserve =
-      std::uint64_t{context_.below(3)} * limits::chunk_size + (context_.one_in(2) ? limits::object_size : 0);
+      std::uint64_t{1 + context_.below(2)} * limits::chunk_size + (context_.one_in(3) ? limits::object_size : 0);
   const std::uint64_t bytes = context_.one_in(6) ? 0 : Host::kept_free + beyond_reserve;
   context_.trace(at.name(), [&] { return "has " + std::to_string(bytes) + " free bytes"; });
   cluster_.set_free_space(at, bytes);
@@ -152,6 +152,14 @@ void Faults::crash(Host& at) {
 }
 
 void Faults::damage_metadata(Host& at) {
+  if (context_.plan.drives) {  // perhaps in the middle of a move
+    empty_drive(at);
+    cluster_.settle(at);
+    for (std::uint32_t left = context_.below(16); left > 0 && at.is_busy(); --left) {
+      at.work();
+      cluster_.settle(at);
+    }
+  }
   restart(at, context_.one_in(2), [&] {
     const Vid vid = context_.some_vdi();
     for (const std::uint8_t drive : at.drives()) {

@@ -9,6 +9,7 @@ Host::Host(Context& context, NodeId id) : context_(context), id_(id), files_(con
   options_.preallocate_journal = false;
   options_.replay_window_bytes = options_.probe_bytes = 64U << 10;
   options_.apply_delay = milliseconds(1 + context.below(200));
+  if (context.plan.rot) options_.apply_bytes = limits::block_size << context.below(3);  // damage hits only files
   options_.checkpoint_delay = milliseconds(1 + context.below(3000));
   options_.meta_cache = context.below(4);
   options_.reserve_bytes = limits::block_size;

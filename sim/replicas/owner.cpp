@@ -71,6 +71,11 @@ void Owner::on_reply(NodeId from, const Reply& reply) {
   waiting_.erase(found);
 }
 
+void Owner::on_asked(NodeId source) {
+  follow_generation();
+  if (context_.plan.removals && !context_.calm && phase_ == Phase::peered && context_.one_in(16)) remove(source);
+}
+
 void Owner::glance() {
   const NodeId to = context_.some_node();
   Request sent = request(context_.one_in(2) ? Op::query : Op::read, to);

@@ -18,6 +18,7 @@ class Owner {
   void glance();
   void tick();
   void on_reply(NodeId from, const Reply& reply);
+  void on_asked(NodeId source);  // by a puller, for its changes
   [[nodiscard]] bool is_waiting() const { return !waiting_.empty(); }
 
   // For the end of a run.

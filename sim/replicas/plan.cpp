@@ -16,7 +16,7 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 45},
                           Row{"tight", &Plan::tight, 25},
                           Row{"rot", &Plan::rot, 45},
                           Row{"crashes", &Plan::crashes, 40},
-                          Row{"lost_metadata", &Plan::lost_metadata, 15},
+                          Row{"lost_metadata", &Plan::lost_metadata, 25},
                           Row{"lost_writes", &Plan::lost_writes, 35},
                           Row{"lost_drives", &Plan::lost_drives, 15},
                           Row{"removals", &Plan::removals, 45},
@@ -39,7 +39,8 @@ Plan plan_of(std::uint64_t seed, const Words& words) {
   const Level oldest = plan.shards ? shards_level : plan.tight ? reserve_level : first_level;
   const auto level = static_cast<Level>(oldest + random.below(newest_level - oldest));
   plan.level = plan.old_level ? level : newest_level;
-  plan.redundancy = {static_cast<std::uint8_t>(plan.coded ? 2 : 1), static_cast<std::uint8_t>(1 + random.below(2))};
+  plan.redundancy = {static_cast<std::uint8_t>(plan.coded ? 2 : 1),
+                     static_cast<std::uint8_t>(random.below(3) == 0 ? 1 : 2)};
   plan.objects = static_cast<std::uint32_t>(1 + random.below(3)) + (plan.tight ? 1 : 0);
   return plan;
 }

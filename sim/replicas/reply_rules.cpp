@@ -53,6 +53,9 @@ std::string_view check_versions(const Context& context, Model& model, const Arri
   const Copy& now = model.copy(request.vid, arrival.at);
   if (is_change(request) && reply.status == Status::ok && is_fenced(now, request.version))
     return "a write takes effect after the query of a later round";
+  if (request.op == Op::fetch_info && reply.status == Status::ok &&
+      (reply.incomplete || reply.version != request.version))
+    return "a source lists the changes of another version";
   if (!model.binds(arrival)) return {};
   if (const std::string_view broken = check_status(context, arrival, now, reply); !broken.empty()) return broken;
   const bool may_be_incomplete = now.lost_metadata || arrival.before.floor < now.replaced;

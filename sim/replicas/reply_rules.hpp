@@ -4,10 +4,12 @@
 
 namespace sd::sim::replicas {
 
-// - A replica never denies a version that it has acknowledged or reported, unless it has lost power before a flush.
+// - A replica never denies a version that it has acknowledged or reported, unless it has lost power before a flush, or
+//   a rebuild has dropped the pending writes of a strip that had no others.
 // - A copy becomes incomplete only by a pull or exclusion of a newer version, or by damage.
 // - An excluded copy stays incomplete until it has a later write.
 // - After a query, no write of an earlier round takes effect.
+// - A source lists changed chunks only for the version that is pulled.
 // - The leftover of a deleted VDI is never shown.
 // - A well-formed request is not refused as invalid, nor with an error that no fault explains.
 std::string_view check_versions(const Context& context, Model& model, const Arrival& arrival, const Reply& reply);

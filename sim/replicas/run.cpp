@@ -13,6 +13,7 @@ class Run {
   explicit Run(Context& context) : context_(context), cluster_(context), faults_(context, cluster_) {
     for (Vid vid = 1; vid <= context.plan.objects; ++vid) owners_.emplace_back(context, cluster_, vid);
     cluster_.to_owner = [this](NodeId from, const Reply& reply) { owners_[reply.vid - 1].on_reply(from, reply); };
+    cluster_.after_fetch_info = [this](NodeId to, const Request& request) { owners_[request.vid - 1].on_asked(to); };
   }
 
   void run() {

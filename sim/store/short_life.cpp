@@ -16,6 +16,7 @@ static StoreOptions draw_options(Random& random) {
   options.checkpoint_delay = milliseconds(1 + random.below(5000));
   options.meta_cache = static_cast<std::uint32_t>(random.below(3));
   options.version_table_objects = random.below(3);
+  options.min_placed_bytes = block_size << random.below(3);
   return options;
 }
 
@@ -30,7 +31,11 @@ ShortLife::ShortLife(const Plan& plan, std::uint64_t seed)
 
 std::optional<std::string> ShortLife::run() {
   create();
-  for (std::uint32_t index = 0; index < objects_.size() && !error_; ++index) change(index, false);
+  for (std::uint32_t index = 0; index < objects_.size() && !error_; ++index) {
+    change(index, false);
+    if (index == 0) flush();  // the others may then go straight to their files
+  }
+  if (!error_ && below(2) == 0) restart();
   for (std::uint32_t left = 10 + below(30); left > 0 && !error_; --left) {
     if (before_step) before_step(random_, bench_);
     operate();
@@ -127,6 +132,18 @@ void ShortLife::open() {
   if (!bench_.store->ready()) fail("the store did not open: " + (bench_.notices.empty() ? "" : bench_.notices.back()));
 }
 
+void ShortLife::restart() {
+  if (below(2) == 0) {
+    good_syncs_ = below(2);
+    bench_.store->flush(bench_.now, ++bench_.ticket, bench_.fx);
+    await();
+  }
+  crash(!bench_.store->failed() && below(2) == 0);
+  open();
+  if (!error_) list();
+  verify();
+}
+
 void ShortLife::create() {
   bench_.crash(false);
   bench_.disk.lose(0);
@@ -139,6 +156,10 @@ void ShortLife::create() {
     bench_.start(1 + below(4));
     grow(true);
     take_steps(below(10));
+    crash(false);
+  } else if (plan_.extents) {
+    good_syncs_ = below(3);
+    bench_.start();
     crash(false);
   }
   open();
@@ -166,6 +187,8 @@ void ShortLife::damage_at_rest() {
   // The store only counts files, so a new object may make up for a deleted one until the next checkpoint.
   const bool deletes = !plan_.extents && !plan_.full && below(2) == 0;
   if (deletes) bench_.drain();
+  const StoreStats stats = bench_.store->stats();
+  if (2 * stats.journal_used > stats.journal_capacity) return;  // there is no confirmation then
   crash(true);
   const std::uint32_t choice = below(objects_.size());
   if (!deletes && flushed.empty()) return;
@@ -204,10 +227,7 @@ void ShortLife::operate() {
     grow(below(16) == 0);
     for (std::uint32_t left = below(6); left > 0; --left) change(below(objects_.size()), false);
   } else {
-    crash(below(2) == 0);
-    open();
-    if (!error_) list();
-    verify();
+    restart();
   }
 }
 

@@ -5,7 +5,7 @@
 // - Each object is then at a version that it has had, no older than its last flush, and has the data of that version.
 // - A list names every object, and no version but the present one.
 // - A store that has lost flushed writes to a damaged journal or to deleted files says so when it opens. The
-//   files are deleted only after a checkpoint.
+//   files are deleted only after a checkpoint, and the journal is damaged only if it is at most half full.
 // - StoreDurability holds at every step, also while the drive has no space for new files.
 #pragma once
 #include "core/store/testing/store_bench.hpp"
@@ -49,6 +49,7 @@ class ShortLife {
   void list();
   void crash(bool power);
   void open();
+  void restart();  // perhaps after a failed sync
   void verify();
   void damage_at_rest();
 
