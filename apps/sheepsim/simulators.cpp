@@ -8,6 +8,7 @@
 #include "sim/incidents/run.hpp"
 #include "sim/io_path/run.hpp"
 #include "sim/protection/run.hpp"
+#include "sim/replicas/run.hpp"
 #include "sim/store/run.hpp"
 #include "sim/streams/run.hpp"
 #include "sim/words.hpp"
@@ -63,6 +64,8 @@ constexpr SimulatorInfo rows[] = {
     {SimulatorId::cluster_log, "cluster-log", "run only the replicated state, with random and late commands", 5,
      cluster_log::run_seed, cluster_log::check_words, describe_plan<cluster_log::plan_of>,
      switches<cluster_log::plan_of>},
+    {SimulatorId::replicas, "replicas", "run only replicas and their drives, for a scripted owner", 8,
+     replicas::run_seed, replicas::check_words, describe_plan<replicas::plan_of>, switches<replicas::plan_of>},
     {SimulatorId::incidents, "incidents", "run a quiet cluster through one incident at a time, with strict checks", 14,
      incidents::run_seed, incidents::check_words, describe_plan<incidents::plan_of>, switches<incidents::plan_of>},
     {SimulatorId::streams, "streams", "run only the NBD front, a vhost-user device or the UDP transport", 2,
