@@ -5,7 +5,7 @@
 
 namespace sd::sim::io_path {
 
-Cluster::Cluster(Context& context) : network(context), options(context), context_(context) {
+Cluster::Cluster(Context& context) : network(context), lies(context, *this), options(context), context_(context) {
   for (NodeId id = 1; id <= context.plan.members + context.plan.gateways; ++id)
     hosts.emplace_back(context, id, options).start();
 }
@@ -53,7 +53,7 @@ void Cluster::tick() {
 // --- Effects
 
 void Cluster::settle(Host& at) {
-  while (take_effects(at))
+  while (take_effects(at) && !context_.violation)
     for (; !local_.empty(); local_.pop_front()) deliver(std::move(local_.front()));
   context_.fail(at.gateway->check_state());
   context_.fail(at.collector->check_state());
@@ -125,12 +125,13 @@ void Cluster::send(Host& from, Packet&& packet, const std::string& kind) {
   announce(kind, from.id, to);
   if (to == from.id)
     local_.push_back(std::move(packet));
-  else if (host(to).alive())
-    network.send(std::move(packet), kind);
+  else if (host(to).alive() && network.send(std::move(packet), kind))
+    for (Observer* observer : observers_) observer->on_snag();
 }
 
 void Cluster::deliver(Packet&& packet) {
   Host& to = host(packet.to);
+  lies.alter(packet);
   if (packet.from != to.id) context_.trace(to.name(), [&] { return "gets " + describe(packet); });
   for (Observer* observer : observers_) observer->on_delivered(to, packet);
   auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
@@ -140,6 +141,13 @@ void Cluster::deliver(Packet&& packet) {
     arrivals_.back().request.payload.clear();
     request->id = arrivals_.size();
     for (Observer* observer : observers_) observer->on_arrived(to, arrivals_.back());
+    if (lies.refuses(to.id, *request)) {
+      peer::ObjectReply reply = peer::addressed_reply(*request);
+      reply.status = Status::damaged;
+      reply.generation = request->generation;
+      to.member.fx.replies.emplace_back(packet.from, std::move(reply));
+      return;
+    }
   }
   to.receive(packet.from, std::move(packet.message));
 }
@@ -173,7 +181,7 @@ bool Cluster::commit(cluster::CommandBody&& command) {
 }
 
 void Cluster::follow_log(Host& at) {
-  const std::uint64_t end = at.state.applied + 1 + context_.below(log_.size() - at.state.applied);
+  const std::uint64_t end = log_.size() - (context_.one_in(3) ? 0 : context_.below(log_.size() - at.state.applied));
   const bool was_member = at.in_cluster();
   while (at.state.applied < end) at.state.apply(at.state.applied + 1, log_[at.state.applied]);
   at.placement.follow(at.state);
@@ -208,6 +216,12 @@ bool Cluster::lose_drive(Host& at) {
   at.drive_lost_at = at.state.applied;
   for (Observer* observer : observers_) observer->on_lost_drive(at);
   return true;
+}
+
+void Cluster::hand_over(Host& owner, Vid vid, NodeId to) {
+  if (owner.gateway->hand_over(context_.now, vid, to, seconds(1), owner.fx))
+    for (Observer* observer : observers_) observer->on_handover(owner);
+  settle(owner);
 }
 
 void Cluster::note_hang_up(const Host& at) {

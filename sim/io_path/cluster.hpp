@@ -4,10 +4,11 @@
 #include <deque>
 
 #include "sim/io_path/host.hpp"
+#include "sim/io_path/lies.hpp"
 
 namespace sd::sim::io_path {
 
-constexpr NodeId damaged_node = 1;  // with Plan::damage
+constexpr NodeId damaged_node = 1;  // with Plan::damage or Plan::misreads
 
 // A request that has reached a replica.
 struct Arrival {
@@ -34,6 +35,8 @@ class Observer {
   virtual void on_removed(Host&) {}                          // it has learned so, and must drop its clients
   virtual void on_stopped(const Host&, bool /*power*/) {}
   virtual void on_lost_drive(const Host&) {}
+  virtual void on_snag() {}  // one has begun
+  virtual void on_handover(const Host& /*owner*/) {}  // likewise
 
  protected:
   ~Observer() = default;
@@ -60,6 +63,7 @@ class Cluster {
   std::uint64_t next_ticket() const { return next_ticket_; }
   void stop(Host& at, bool power);
   bool lose_drive(Host& at);  // false: it has only one left
+  void hand_over(Host& owner, Vid vid, NodeId to);
   void note_hang_up(const Host& at);
   // Asks a member behind the back of the observers, and runs its drives until it replies.
   std::optional<peer::ObjectReply> inspect(Host& at, peer::ObjectRequest&& request);
@@ -78,6 +82,7 @@ class Cluster {
   const std::string& last_notice() const { return last_notice_; }
 
   Network network;
+  Lies lies;
   const HostOptions options;
   std::deque<Host> hosts;
 

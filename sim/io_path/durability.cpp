@@ -434,7 +434,7 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
     expect_durable(state, "SealVdi", [&](const Write& write) {
       // A copy can outlast the parent. Only an object's first entry matters then.
       const bool may_adopt =
-          (context_.plan.deletions || context_.plan.flattens) && (parent || !write.change->covers.all());
+          (context_.plan.hides_entries() || context_.plan.flattens) && (parent || !write.change->covers.all());
       const bool matters = write.of_guest || (!may_adopt && !write.change->only_tidies && write.change->covers.any() &&
                                               object_of(write).by_guests.any());
       return !seal->unflushed && write.oid.vid() == seal->snapshot.vid && matters && !write.member_left;

@@ -13,7 +13,7 @@ Faults::Faults(Context& context, Cluster& cluster, Guests& guests)
   };
   add(plan.kills, "kill", true, [this](Host& at) { return stop(at, false); });
   add(plan.power, "power loss", true, [this](Host& at) { return stop(at, true); });
-  add(plan.all_power, "loss of all power", false, [this](Host&) { return lose_all_power(), true; });
+  add(plan.all_power, "loss of all power", false, [this](Host&) { return lose_much_power(); });
   add(plan.cuts, "cut", true, [this](Host& at) { return cut(at); });
   add(plan.leases, "late lease", false, [this](Host& at) { return end_lease(at); });
   add(plan.hangups, "hangup", false, [this](Host& at) { return hang_up(at); });
@@ -139,6 +139,15 @@ bool Faults::stop(Host& at, bool power) {
 void Faults::lose_all_power() {
   for (Host& at : cluster_.hosts) stop(at, true);
   allow_lost_writes(true);
+}
+
+// An owner that outlives its replicas knows more than they have kept.
+bool Faults::lose_much_power() {
+  const NodeId owner = guests_.images.front().vdi()->owner;
+  if (owner == 0 || context_.one_in(cluster_.host(owner).stores() ? 1 : 4)) return lose_all_power(), true;
+  for (Host& at : cluster_.hosts)
+    if (at.id != owner) stop(at, true);
+  return true;
 }
 
 // Messages are lost, or only late.

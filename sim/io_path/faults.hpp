@@ -40,6 +40,7 @@ class Faults final : public Observer {
   void allow_lost_writes_through(Epoch epoch);  // again when each node has left that epoch
 
   bool stop(Host& at, bool power);
+  bool lose_much_power();
   bool cut(Host& at);
   bool end_lease(Host& at);
   bool hang_up(Host& at);

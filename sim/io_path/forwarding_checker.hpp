@@ -1,6 +1,6 @@
 // An owner applies a forwarded change only if a request for it was still valid when it arrived. A request is outdated
 // if it was sent to an earlier owner or under an earlier lock, or if its node has been removed: its client may be gone,
-// and others may have written since.
+// and others may have written since. And a gateway forwards no read or write that it knows to be beyond the end of its VDI.
 #pragma once
 #include "sim/io_path/cluster.hpp"
 
@@ -24,6 +24,11 @@ class ForwardingChecker final : public Observer {
   }
 
   void on_sent(const Host& from, const Packet& packet) override {
+    if (const auto* asked = std::get_if<peer::GatewayRequest>(&packet.message);
+        asked && asked->of_client && asked->op <= peer::GatewayRequest::Op::zero) {
+      const cluster::Vdi* vdi = from.state.disk(asked->vid, asked->created_index);
+      if (vdi && asked->offset + asked->length > vdi->size) context_.fail("a request beyond the end is forwarded: " + describe(packet));
+    }
     const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
     if (request && is_change(*request) && request->origin != Origin{} && request->origin.gateway != from.id &&
         !valid_[from.id].contains(request->origin))

@@ -27,6 +27,8 @@ Guests::Guests(Context& context, Cluster& cluster) : context_(context), cluster_
     for (const std::uint64_t block : blocks)
       for (const std::uint64_t sector : {0U, 1 + context.below(6), 7U})
         layout_.push_back(object * object_size + block * block_size + sector * limits::sector_size);
+  reach_ = plan.many ? layout_.size() / plan.objects.size() : layout_.size();
+  if (plan.outside) gateway_ = cluster.hosts.back().id;
   const auto add_kind = [&](bool planned, Kind kind, std::uint32_t most) {
     if (planned) kinds_.insert(kinds_.end(), 1 + most / 4 + context.below(most), kind);
   };
@@ -47,7 +49,11 @@ void Guests::begin_burst() {
   left_ = 1 + context_.below(context_.one_in(2) ? 4 : 24);
   events_.fade();
   pace_ = 1u << context_.below(5);
-  if (context_.one_in(3)) hot_ = context_.below(layout_.size());
+  if (context_.one_in(3)) hot_ = context_.below(reach_);
+  if (reach_ < layout_.size()) {
+    changed_.fill(hot_ = reach_);
+    reach_ += layout_.size() / context_.plan.objects.size();
+  }
   gateway_ = context_.one_in(2) ? context_.pick(cluster_.hosts).id : 0;
 }
 
@@ -55,9 +61,9 @@ void Guests::on_event(const std::string& kind, NodeId, NodeId) {
   if (!context_.calm && left_ == 0 && context_.one_in(2 * events_.count(kind))) left_ = 1 + context_.below(4);
 }
 
-// Each set of nodes should see requests.
+// Each set of nodes, owner and lock should see requests.
 void Guests::on_committed(const cluster::CommandBody& command) {
-  if (command.is<cluster::Remove, cluster::Join>()) left_ += context_.below(4);
+  if (command.is<cluster::Remove, cluster::Join, cluster::HandOver, cluster::LockDisk, cluster::UnregisterHolder>()) left_ += context_.below(4);
 }
 
 void Guests::on_stopped(const Host& at, bool) {
@@ -88,10 +94,10 @@ bool Guests::step(bool idle) {
 void Guests::choose_range(IoRequest& request) {
   const Plan& plan = context_.plan;
   const std::size_t first = context_.one_in(request.is_change() ? 4 : 2) ? context_.pick(changed_)
-                            : context_.one_in(2)                         ? (hot_ + context_.below(3)) % layout_.size()
-                                                                         : context_.below(layout_.size());
+                            : context_.one_in(2)                         ? (hot_ + context_.below(3)) % reach_
+                                                                         : context_.below(reach_);
   if (request.is_change()) context_.pick(changed_) = first;
-  std::size_t last = std::min(layout_.size() - 1, first + context_.below(context_.one_in(6) ? 12 : 2));
+  std::size_t last = std::min(reach_ - 1, first + context_.below(context_.one_in(6) ? 12 : 2));
   const std::uint64_t longest = request.is_trim() && plan.whole_trims ? 2 * object_size : limits::chunk_size;
   while (layout_[last] - layout_[first] > longest) --last;
   std::uint64_t unit = context_.one_in(2)                              ? limits::sector_size
@@ -109,6 +115,7 @@ void Guests::send_some(Image& image, Kind kind) {
   request.fua = request.is_change() && plan.fua && context_.one_in(3);
   request.keep_allocated = kind == Kind::zero && plan.trims && context_.one_in(4);
   if (kind < Kind::flush) choose_range(request);
+  if (kind == Kind::read && plan.resizes && context_.one_in(4)) request = request_for(kind, plan.used_size(), block_size);
   if (kind > Kind::flush) {
     const std::uint64_t first = context_.pick(plan.objects);
     request.offset = first * object_size;
@@ -130,9 +137,11 @@ void Guests::send(Image& image, IoRequest&& request, bool zeros) {
 
 void Guests::write_to_each_object() {
   Image& image = *some_image([](const Image& each) { return !each.is_snapshot(); });
-  for (std::size_t count = context_.plan.objects.size() << context_.below(3); count > 0; --count)
+  for (std::size_t count = std::min<std::size_t>(context_.plan.objects.size(), 3) << context_.below(3); count > 0; --count)
     send_some(image, Kind::write);
 }
+
+void Guests::write_first_block() { send(images.front(), request_for(Kind::write, 0, block_size)); }
 
 void Guests::read_all() {
   for (Image& image : images)

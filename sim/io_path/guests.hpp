@@ -16,6 +16,7 @@ class Guests final : public Observer {
   // May send a request. `idle`: nothing else can happen now.
   bool step(bool idle);
   void write_to_each_object();
+  void write_first_block();  // of the first VDI
   void read_all();
   void hang_up(Host& at);
   void send_to_each_vdi(Kind kind);  // a flush, or a trim or check of everything
@@ -42,6 +43,7 @@ class Guests final : public Observer {
   const bool waits_ = !context_.plan.old_level && context_.one_in(2);
   std::uint32_t left_ = 0, pace_ = 1;     // requests of the burst, and steps between them
   std::size_t stuck_ = 0;                 // requests that wait for time to pass
+  std::size_t reach_ = 0;  // sectors of the layout that are in use
   std::size_t hot_ = 0;                   // in the layout
   std::array<std::size_t, 4> changed_{};  // likewise: where recent changes began
   NodeId gateway_ = 0;                    // of most requests of the burst; 0: none

@@ -33,6 +33,7 @@ struct Host {
   bool stores() const { return id <= context.plan.members; }
   bool is_cut() const { return context.now < cut_until; }
   bool in_cluster() const { return state.is_up(id, incarnation); }
+  std::string holder() const { return "manager~" + name(); }  // with Plan::holders
   std::string name() const { return "node" + std::to_string(id); }
 
   Context& context;

@@ -75,6 +75,7 @@ void Image::submit(Host& at, IoRequest&& request, bool zeros) {
   }
   Pending& pending = pending_[cluster_.next_ticket()] = {at.id, std::move(request), op, 0, context_.now};
   take_lock(at, pending);
+  pending.is_fenced = pending.request.lock != 0 && owner_knows_end_of(pending.request.lock);
   context_.trace("guest", [&] { return "begins " + text_of(pending); });
   cluster_.submit(at, IoRequest(pending.request), [this](const IoDone& done) { on_done(done); });
 }
@@ -83,12 +84,23 @@ void Image::submit(Host& at, IoRequest&& request, bool zeros) {
 void Image::take_lock(const Host& at, Pending& pending) {
   const cluster::DiskLock& lock = at.state.known(known_as_)->lock;
   std::uint64_t& believed = locks_[at.id];
-  if (lock.held() && lock.node == at.id && lock.incarnation == at.incarnation)
+  if (const cluster::Registration* registration = at.state.holders_of(*at.state.known(known_as_)).registration(at.holder()))
+    believed = registration->id;
+  else if (lock.held() && lock.node == at.id && lock.incarnation == at.incarnation)
     believed = lock.index;
   else if (context_.calm || context_.one_in(4))
     believed = 0;
   if (!context_.one_in(4)) pending.request.lock = believed;
-  pending.lock_index = pending.request.lock != 0 ? believed : lock.index;
+  // A holder's lock outlasts the index at which it began, so its requests fence no others.
+  if (!context_.plan.holders) pending.lock_index = pending.request.lock != 0 ? believed : lock.index;
+}
+
+bool Image::owner_knows_end_of(std::uint64_t lock) const {
+  if (!vdi() || vdi()->owner == 0) return false;
+  const cluster::State& state = cluster_.host(vdi()->owner).state;
+  const cluster::Vdi* known = state.known(known_as_);
+  if (!known || state.applied < lock) return false;
+  return context_.plan.holders ? !state.holders_of(*known).registration(lock) : known->lock.index != lock;
 }
 
 // --- Replies
@@ -108,6 +120,7 @@ void Image::on_done(const IoDone& done) {
   ++context_.report.operations;
   const Host& at = cluster_.host(pending.gateway);
   if (!at.serving && at.served_until < pending.began) context_.fail(text() + " without a lease");
+  if (pending.is_fenced && pending.request.kind <= Kind::zero) context_.fail(text() + " for a client that has lost its lock");
   cluster_.announce("end of " + name_of(pending.request), pending.gateway, pending.gateway);
   const Slice data = joined(done.payload, context_.pool);
   switch (pending.request.kind) {
@@ -130,10 +143,11 @@ bool Image::is_excused(const Pending& pending, Status status) const {
   const Plan& plan = context_.plan;
   if (!vdi()) return true;
   if (status == Status::no_space) return plan.full;
-  if (status == Status::locked) return plan.locks;
+  if (status == Status::locked) return plan.locks || plan.holders;
+  if (status == Status::invalid) return pending.request.offset >= plan.used_size();
   if (status != Status::io_error) return false;
   const bool forgets_retries = plan.old_level && (plan.short_memory || plan.conversions || plan.deletions);
-  return (plan.damage && plan.has_absences()) || (forgets_retries && pending.request.is_change()) ||
+  return context_.index_was_garbled || (plan.damage && plan.has_absences()) || (forgets_retries && pending.request.is_change()) ||
          (!pending.request.waits && context_.now >= context_.timeouts_from);
 }
 
@@ -171,7 +185,7 @@ void Image::end_check(const Slice& reply) {
   if (!found) return context_.fail("the reply to a check is malformed");
   if ((found->counts.damaged > 0 || found->counts.lost > 0) && !context_.plan.damage)
     context_.fail("a check counts damaged blocks where none is");
-  if (found->counts.misfits > 0) context_.fail("a check finds copies or strips that do not fit each other");
+  if (found->counts.misfits > 0 && !context_.copies_may_differ) context_.fail("a check finds copies or strips that do not fit each other");
 }
 
 // --- Clients that are gone

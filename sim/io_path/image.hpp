@@ -40,11 +40,13 @@ class Image {
     OpId op = 0;
     std::uint64_t lock_index = 0;  // under which it was made
     Time began = 0;
+    bool is_fenced = false;  // when it began, the owner knew that its client had lost the lock
   };
 
   std::span<const std::uint64_t> sectors_of(const IoRequest& request) const;
   std::string text_of(const Pending& pending) const;
   void take_lock(const Host& at, Pending& pending);
+  [[nodiscard]] bool owner_knows_end_of(std::uint64_t lock) const;
   void on_done(const IoDone& done);
   bool is_excused(const Pending& pending, Status status) const;
   void end_read(const Pending& pending, const Slice& data);

@@ -30,14 +30,34 @@ std::string describe(const Packet& packet) {
 
 void Network::begin_episode() {
   rarity_.fade();
+  snags_.begin_episode();
   slow_ = context_.one_in(2) ? context_.below(held_.size()) : 0;
-  if (context_.plan.retries && context_.now >= jam_.until) {
+  if (context_.plan.retries && context_.now >= jam_.until && context_.one_in(3)) {
     jam_ = {"forward reply", context_.below(held_.size()), 0, true};
     jam_.until = context_.now + context_.random.below(seconds(10));
   }
 }
 
-void Network::send(Packet&& packet, const std::string& kind) {
+bool Network::send(Packet&& packet, const std::string& kind) {
+  const Snags::Verdict snag = snags_.judge(packet, kind);
+  if (snag.begins) context_.trace("net", [&] { return "snag: " + describe(packet); });
+  if (snag.not_before == never) {
+    lose(packet);
+  } else if (snag.not_before > context_.now) {
+    packet.not_before = snag.not_before;
+    packets_.push_back(std::move(packet));
+  } else {
+    transmit(std::move(packet), kind);
+  }
+  return snag.begins;
+}
+
+void Network::lose(const Packet& packet) {
+  last_loss_ = context_.now;
+  context_.trace("net", [&] { return "lost: " + describe(packet); });
+}
+
+void Network::transmit(Packet&& packet, const std::string& kind) {
   const Plan& plan = context_.plan;
   TraceHash picked;
   picked.fold(salt_);
@@ -53,10 +73,7 @@ void Network::send(Packet&& packet, const std::string& kind) {
   const bool jammed = context_.now < jam_.until && (packet.to == jam_.to || jam_.to == 0) && kind == jam_.kind;
   if (packet.to == slow_ && !context_.calm) packet.not_before = context_.now + 1;
   if (jammed) packet.not_before = jam_.until;
-  if ((jammed && jam_.loses) || strikes(plan.losses, 0)) {
-    last_loss_ = context_.now;
-    return context_.trace("net", [&] { return "lost: " + describe(packet); });
-  }
+  if ((jammed && jam_.loses) || strikes(plan.losses, 0)) return lose(packet);
   if (strikes(plan.repeats, 8))
     packets_.emplace_back(packet).not_before = context_.one_in(3) ? 0 : context_.now + context_.some_time(seconds(10));
   if (strikes(plan.delays, 16)) packet.not_before = context_.now + context_.some_time(seconds(6));

@@ -7,7 +7,7 @@
 
 #include "core/cluster/state.hpp"
 #include "core/peer/message_log.hpp"
-#include "sim/io_path/context.hpp"
+#include "sim/io_path/snags.hpp"
 
 namespace sd::sim::io_path {
 
@@ -34,7 +34,7 @@ class Network {
   explicit Network(Context& context) : context_(context) {}
 
   void begin_episode();
-  void send(Packet&& packet, const std::string& kind);
+  bool send(Packet&& packet, const std::string& kind);  // true: a snag begins with it
   // The number of packets that can arrive now. `take` removes one of them, and must follow directly.
   std::size_t count_ready();
   Packet take(std::size_t number);
@@ -49,6 +49,8 @@ class Network {
   [[nodiscard]] Time last_loss() const { return last_loss_; }  // of a single message; 0: none
 
  private:
+  void transmit(Packet&& packet, const std::string& kind);
+  void lose(const Packet& packet);
   void echo(Packet packet);
 
   struct Held {
@@ -65,6 +67,7 @@ class Network {
   Context& context_;
   std::deque<Packet> sent_;  // recent requests; `not_before` says when
   Jam jam_;
+  Snags snags_{context_};
   Time last_loss_ = 0;
   Rarity rarity_;
   NodeId slow_ = 0;                                    // its messages wait for the next tick

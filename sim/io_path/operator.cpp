@@ -6,20 +6,22 @@ Operator::Operator(Context& context, Cluster& cluster, Guests& guests)
     : context_(context), cluster_(cluster), guests_(guests) {
   const Plan& plan = context.plan;
   const std::string name = "v" + std::to_string(context.below(1000));
-  cluster.commit(cluster::CreateVdi{name, (plan.objects.back() + std::uint64_t{1}) * limits::object_size});
+  cluster.commit(cluster::CreateVdi{name, plan.used_size() + (plan.resizes ? limits::object_size : 0)});
   guests.add(name, nullptr);
   if (plan.snapshots || plan.deletions) actions_.push_back(&Operator::take_snapshot);
   if (plan.clones) actions_.push_back(&Operator::clone);
   if (plan.deletions) actions_.push_back(&Operator::delete_some);
   if (plan.flattens) actions_.push_back(&Operator::flatten);
   if (plan.conversions || plan.cancels) actions_.push_back(&Operator::convert);
-  if (plan.handovers || plan.retries) actions_.push_back(&Operator::hand_over);
+  if (plan.handovers || plan.retries || plan.outside) actions_.push_back(&Operator::hand_over);
   if (plan.locks) actions_.push_back(&Operator::change_lock);
+  if (plan.holders) actions_.push_back(&Operator::change_holders);
+  if (plan.resizes) actions_.push_back(&Operator::resize);
 }
 
 void Operator::begin_episode() {
   if (actions_.empty()) return;
-  left_ = context_.below(context_.plan.cancels || context_.plan.locks || context_.plan.retries ? 5 : 3);
+  left_ = context_.below(context_.plan.cancels || context_.plan.locks || context_.plan.holders ? 5 : 3);
   steps_ = 1 + context_.below(100);
   events_.fade();
 }
@@ -28,12 +30,31 @@ void Operator::on_event(const std::string& kind, NodeId, NodeId) {
   if (left_ > 0 && steps_ == 0 && context_.one_in(8 * events_.count(kind))) steps_ = 1 + context_.below(8);
 }
 
+void Operator::on_snag() {
+  if (actions_.empty()) return;
+  if (context_.one_in(2)) due_.push_back(context_.pick(actions_));
+  for (std::uint32_t count = context_.below(3); count > 0; --count) soon(context_.pick(actions_));
+}
+
+// The former owner may get the VDI back before it has seen it go.
+void Operator::on_committed(const cluster::CommandBody& command) {
+  if (!command.is<cluster::HandOver>() || !context_.plan.lags || context_.calm || context_.one_in(3)) return;
+  cluster_.host(former_owner_).lags_until = context_.now + context_.random.below(seconds(4));
+  soon(&Operator::hand_over);
+}
+
+void Operator::soon(Action action) {
+  context_.after(context_.random.below(seconds(2)), [this, action] { due_.push_back(action); });
+}
+
 void Operator::step() {
-  if (context_.calm || left_ == 0 || steps_ == 0) return;
-  if (--steps_ > 0) return;
-  --left_;
-  Image& image = *guests_.some_image([](const Image& each) { return !each.is_snapshot(); });
-  (this->*context_.pick(actions_))(image);
+  if (context_.calm) return due_.clear();
+  if (left_ > 0 && steps_ > 0 && --steps_ == 0) {
+    --left_;
+    due_.push_back(context_.pick(actions_));
+  }
+  for (const Action action : std::exchange(due_, {}))
+    (this->*action)(*guests_.some_image([](const Image& each) { return !each.is_snapshot(); }));
 }
 
 bool Operator::order(const char* what, const cluster::Vdi& vdi, cluster::CommandBody&& command) {
@@ -102,10 +123,12 @@ void Operator::hand_over(Image& image) {
   const cluster::Vdi& vdi = *(context_.one_in(2) ? &image : guests_.some_image(&Image::is_ready))->vdi();
   if (vdi.owner == 0 || !cluster_.host(vdi.owner).alive()) return;
   Host& owner = cluster_.host(vdi.owner);
-  const Host& to = context_.pick(cluster_.hosts);
+  const Host& any = context_.pick(cluster_.hosts);
+  const NodeId usual = context_.plan.outside ? cluster_.hosts.back().id : former_owner_;
+  const Host& to = usual == 0 || usual == owner.id || context_.one_in(4) ? any : cluster_.host(usual);
+  former_owner_ = owner.id;
   context_.trace("operator", [&] { return "moves " + vdi.full_name() + " to " + to.name(); });
-  owner.gateway->hand_over(context_.now, vdi.vid, to.id, seconds(1), owner.fx);
-  cluster_.settle(owner);
+  cluster_.hand_over(owner, vdi.vid, to.id);
 }
 
 void Operator::change_lock(Image& image) {
@@ -119,10 +142,37 @@ void Operator::change_lock(Image& image) {
         cluster::LockDisk{vdi.vid, vdi.known_as, {at.id, at.incarnation, 1 + cluster_.state().applied, 0}});
 }
 
+// A node may learn late that it is no holder any more.
+void Operator::change_holders(Image& image) {
+  const cluster::Vdi& vdi = *image.vdi();
+  const cluster::State& state = cluster_.state();
+  Host& at = context_.pick(cluster_.hosts);
+  if (!state.holders_of(vdi).registration(at.holder())) {
+    order("registers a holder of", vdi, cluster::RegisterHolder{vdi.disk(), {at.holder(), "group"}, state.applied});
+    return;
+  }
+  if (!context_.one_in(4)) at.lags_until = context_.now + context_.random.below(seconds(4));
+  order("unregisters a holder of", vdi, cluster::UnregisterHolder{vdi.disk(), at.holder(), state.applied});
+}
+
+void Operator::resize(Image& image) {
+  const cluster::Vdi& vdi = *image.vdi();
+  const std::uint64_t used = context_.plan.used_size();
+  if (vdi.size == used)
+    order("grows", vdi, cluster::ResizeVdi{vdi.disk(), used + limits::object_size});
+  else
+    order("shrinks", vdi, cluster::ShrinkVdi{vdi.disk(), used});
+}
+
 void Operator::unlock_all() {
-  for (const Image& image : guests_.images)
-    if (const cluster::Vdi* vdi = image.vdi(); vdi && vdi->lock.held())
-      order("unlocks", *vdi, cluster::UnlockDisk{vdi->vid, vdi->known_as, vdi->lock.index});
+  const cluster::State& state = cluster_.state();
+  for (const Image& image : guests_.images) {
+    const cluster::Vdi* vdi = image.vdi();
+    if (!vdi) continue;
+    for (const cluster::Registration& each : std::vector(state.holders_of(*vdi).registered))
+      order("unregisters a holder of", *vdi, cluster::UnregisterHolder{vdi->disk(), each.holder, state.applied});
+    if (vdi->lock.held()) order("unlocks", *vdi, cluster::UnlockDisk{vdi->vid, vdi->known_as, vdi->lock.index});
+  }
 }
 
 void Operator::delete_all_but_first() {

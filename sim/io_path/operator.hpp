@@ -21,6 +21,9 @@ class Operator final : public Observer {
   using Action = void (Operator::*)(Image&);
 
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
+  void on_snag() override;
+  void on_committed(const cluster::CommandBody& command) override;
+  void soon(Action action);
   bool order(const char* what, const cluster::Vdi& vdi, cluster::CommandBody&& command);
   void clone(Image& image);
   void delete_some(Image& image);
@@ -28,6 +31,8 @@ class Operator final : public Observer {
   void convert(Image& image);
   void hand_over(Image& image);
   void change_lock(Image& image);
+  void change_holders(Image& image);
+  void resize(Image& image);
 
   Context& context_;
   Cluster& cluster_;
@@ -35,6 +40,8 @@ class Operator final : public Observer {
   std::vector<Action> actions_;
   std::uint32_t left_ = 0;   // actions of this episode
   std::uint32_t steps_ = 0;  // until the next one; 0: it waits for an event
+  std::vector<Action> due_;
+  NodeId former_owner_ = 0;  // that began the last handover
   Rarity events_;
 };
 

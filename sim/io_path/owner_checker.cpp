@@ -10,6 +10,7 @@ void OwnerChecker::on_submitted(const Host& at, std::uint64_t ticket, const IoRe
   if (request.kind == IoRequest::Kind::read)
     client_reads_[ticket] = {at.id, request.vid, request.created_index, request.offset, request.length};
   if (request.is_change()) note_first_change(request);
+  if (request.kind == IoRequest::Kind::write) client_writes_[ticket] = {at.id, at.gateway->next_origin()};
   if (request.lock != 0 && request.kind <= IoRequest::Kind::zero) exclusive_[ticket] = {request.vid, request.lock};
 }
 
@@ -26,6 +27,7 @@ void OwnerChecker::note_first_change(const IoRequest& request) {
 void OwnerChecker::on_answered(const Host& at, const IoDone& done) {
   if (const auto held = exclusive_.extract(done.ticket); held && done.status == Status::ok)
     check_lock(held.mapped().first, held.mapped().second);
+  if (const auto write = client_writes_.extract(done.ticket); write && done.status == Status::ok) check_acknowledged(write.mapped());
   const auto read = client_reads_.extract(done.ticket);
   if (!read || done.status != Status::ok) return;
   const auto [gateway, vid, known_as, offset, length] = read.mapped();
@@ -56,9 +58,10 @@ void OwnerChecker::on_sent(const Host& from, const Packet& packet) {
   if (request->op == ObjectOp::collect && (context_.plan.power || context_.plan.all_power))
     std::erase_if(attempts_, [&](const auto& each) { return each.first.second == request->oid.index(); });
   if (request->op == ObjectOp::query || request->op == ObjectOp::collect) examined_.emplace(from.id, request->oid);
+  if (request->op == ObjectOp::query) refused_.reset();
   if (request->op == ObjectOp::read) check_read(from, packet.to, *request);
   if (request->op == ObjectOp::query)
-    for (auto& [version, write] : writes_[request->oid]) write.ended = true;
+    for (auto& [version, write] : writes_[request->oid]) write.ended = write.was_peered = true;
 }
 
 void OwnerChecker::on_committed(const cluster::CommandBody&) {
@@ -76,6 +79,7 @@ void OwnerChecker::check_read(const Host& from, NodeId to, const peer::ObjectReq
     context_.fail(what + ": " + describe(Packet{from.id, to, request}));
   };
   if (!from.serving && request.strip == 0) fail("a read begins without a lease");
+  if (refused_ == std::pair(from.id, request.oid) && refused_at_ == context_.hash.steps()) fail("a read begins before peering has decided on a refused write");
   for (const auto& [version, write] : writes_[request.oid]) {
     if (!is_open(write) || version.log_index() != request.generation || !write.ranges.contains(request.strip)) continue;
     const auto [offset, length] = write.ranges.at(request.strip);
@@ -87,6 +91,7 @@ void OwnerChecker::check_read(const Host& from, NodeId to, const peer::ObjectReq
 void OwnerChecker::on_delivered(const Host& to, const Packet& packet) {
   early_ = {};
   const peer::ObjectRequest* read = cluster_.request_of(packet);
+  note_refusal(to, packet);
   if (!read || read->op != ObjectOp::read || read->asker != peer::Asker::owner || !read->oid.is_data() || read->blocks)
     return;
   const auto& reply = std::get<peer::ObjectReply>(packet.message);
@@ -100,6 +105,34 @@ void OwnerChecker::on_delivered(const Host& to, const Packet& packet) {
       early_ = {to.id, read->vid, read->oid.index() * std::uint64_t{limits::object_size} + first,
                 context_.hash.steps()};
   }
+}
+
+void OwnerChecker::note_refusal(const Host& owner, const Packet& packet) {
+  refused_.reset();
+  const peer::ObjectRequest* request = cluster_.request_of(packet);
+  if (!request || !is_change(*request) || request->generation != owner.state.generation(request->vid) ||
+      std::get<peer::ObjectReply>(packet.message).status != Status::no_space || writes_[request->oid][request->version].was_peered)
+    return;
+  refused_ = {owner.id, request->oid};
+  refused_at_ = context_.hash.steps();
+}
+
+void OwnerChecker::check_acknowledged(Origin origin) {
+  for (auto at = attempts_.lower_bound({origin, 0}); at != attempts_.end() && at->first.first == origin; ++at) {
+    const Write& write = *at->second;
+    const auto has_had_it = [&](const auto& each) { return each.second >= write.version; };
+    if (std::cmp_less(std::ranges::count_if(reached_[write.oid], has_had_it), write.minimum))
+      context_.fail("the write " + describe(write.version) + " is acknowledged with fewer replicas than the minimum");
+  }
+}
+
+void OwnerChecker::on_proposed(const cluster::State& state, const cluster::CommandBody& command) {
+  const auto* move = command.get_if<cluster::MoveOn>();
+  if (!move) return;
+  for (std::uint64_t object = move->from; object < std::min<std::uint64_t>(move->to, context_.plan.objects.size()); ++object)
+    for (const auto& [version, write] : writes_[Oid::data(move->disk.vid, static_cast<std::uint32_t>(object))])
+      if (write.origin != Origin{} && is_open(write) && version.log_index() == state.generation(move->disk.vid))
+        context_.fail("an object moves while the write " + describe(version) + " to it is in flight");
 }
 
 void OwnerChecker::check_answer(const Host& owner, Vid vid, std::uint64_t offset, std::uint64_t length) {
@@ -131,6 +164,8 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
     fail("two writes have one version");
   const cluster::Vdi* vdi = from.state.find(request.vid);
   if (!is_new || request.origin == Origin{} || !vdi) return;
+  write.oid = request.oid;
+  write.version = request.version;
   write.lock = vdi->lock.index;
   write.minimum = cluster::min_replicas(from.state, *vdi);
   // Its index entry may have been lost with the power, and then replicas still hold the earlier object.
@@ -138,6 +173,7 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
       vdi->parent == 0 && vdi->created_index < request.generation &&
       first_change_[request.oid.index()] >= request.generation && !cluster::is_clean(from.state, *vdi))
     fail("an object begins during recovery, and its replicas were not asked for an earlier one");
+  if (vdi->successor != 0 && request.oid.is_data() && request.oid.index() < vdi->moved) fail("a guest writes to an object that has moved");
   if (vdi->sealed && !vdi->unflushed) fail("a guest writes to a sealed snapshot");
   if (request.op != ObjectOp::write || request.generation != cluster_.state().generation(request.vid)) return;
   if (context_.plan.level < retries_level && context_.plan.discards_records()) return;
@@ -146,6 +182,11 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
 }
 
 void OwnerChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const ObjectOp op = arrival.request.op;
+  if (reply.status == Status::ok && (is_change(arrival.request) || op == ObjectOp::pull || op == ObjectOp::query)) {
+    Version& reached = reached_[arrival.request.oid][at.id];
+    reached = std::max(reached, op == ObjectOp::query ? reply.newest() : arrival.request.version);
+  }
   if (!is_change(arrival.request)) return;
   if (reply.status != Status::ok) {
     if (reply.status != Status::stale) writes_[arrival.request.oid][arrival.request.version].ended = true;

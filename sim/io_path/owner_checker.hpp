@@ -4,6 +4,9 @@
 // - A version names one write. It goes to no fewer replicas than the minimum, and a guest's never to a sealed snapshot.
 // - A guest's write that all its replicas have taken is not applied again, unless they may have lost it, or
 //   the format level lets background jobs discard its record.
+// - A guest's write is acknowledged only when the minimum of replicas has had it.
+// - An object moves to another redundancy only after the writes to it, and gets none afterwards.
+// - After a replica has refused a write, no read of its object begins before a peering.
 // - A read does not return a write that is still in flight.
 // - The holder of a lock is served only after the changes that began before it.
 #pragma once
@@ -20,9 +23,12 @@ class OwnerChecker final : public Observer {
     Origin origin;
     std::map<std::uint8_t, std::pair<std::uint32_t, std::uint32_t>> ranges;  // by strip
     std::set<NodeId> sent_to, taken_by;
+    Oid oid;
+    Version version;
     std::size_t minimum = 0;
     std::uint64_t lock = 0;  // the log index of the VDI's lock when it was first sent
     bool ended = false;      // a replica has refused it, or its object has been peered since
+    bool was_peered = false;
   };
   struct Read {
     NodeId gateway = 0;
@@ -45,6 +51,9 @@ class OwnerChecker final : public Observer {
   void on_stopped(const Host& at, bool power) override;
   void on_committed(const cluster::CommandBody& command) override;
   void on_forwarded_reply(const Host& owner, NodeId gateway, const peer::GatewayReply& reply);
+  void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
+  void note_refusal(const Host& owner, const Packet& packet);
+  void check_acknowledged(Origin origin);
   void note_first_change(const IoRequest& request);
   void check_read(const Host& from, NodeId to, const peer::ObjectRequest& request);
   void check_write(const Host& from, NodeId to, const peer::ObjectRequest& request);
@@ -63,6 +72,10 @@ class OwnerChecker final : public Observer {
   std::map<std::pair<NodeId, std::uint64_t>, Read> forwarded_reads_;  // by gateway and id
   std::map<std::uint64_t, std::pair<Vid, std::uint64_t>> exclusive_;  // by ticket: the VDI and its lock
   EarlyData early_;
+  std::map<Oid, std::map<NodeId, Version>> reached_;  // the newest that each replica has ever reported
+  std::map<std::uint64_t, Origin> client_writes_;  // by ticket
+  std::optional<std::pair<NodeId, Oid>> refused_;  // while the owner handles the refusal of a write in flight
+  std::uint64_t refused_at_ = 0;  // that step
 };
 
 }  // namespace sd::sim::io_path

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <numeric>
 #include <ranges>
 
 namespace sd::sim::io_path {
@@ -34,6 +35,9 @@ constexpr Switch switches[] = {
     {"whole_trims", &Plan::whole_trims, Group::other, 35},
     {"ends", &Plan::ends, Group::other, 2},
     {"far", &Plan::far, Group::other, 5},
+    {"many", &Plan::many, Group::other, 15},
+    {"outside", &Plan::outside, Group::other, 15},
+    {"snags", &Plan::snags, Group::other, 20},
     {"cleanup", &Plan::cleanup, Group::other, 20},
     {"reorders", &Plan::reorders, Group::other, 75},
     {"losses", &Plan::losses, Group::other, 25},
@@ -52,6 +56,8 @@ constexpr Switch switches[] = {
     {"cancels", &Plan::cancels, Group::work, 2},
     {"handovers", &Plan::handovers, Group::work, 3},
     {"locks", &Plan::locks, Group::work, 2},
+    {"holders", &Plan::holders, Group::work, 1},
+    {"resizes", &Plan::resizes, Group::work, 2},
     {"kills", &Plan::kills, Group::fault, 5},
     {"power", &Plan::power, Group::fault, 6},
     {"all_power", &Plan::all_power, Group::fault, 4},
@@ -64,6 +70,8 @@ constexpr Switch switches[] = {
     {"sidelines", &Plan::sidelines, Group::fault, 2},
     {"lost_drives", &Plan::lost_drives, Group::fault, 2},
     {"damage", &Plan::damage, Group::fault, 3},
+    {"misreads", &Plan::misreads, Group::fault, 2},
+    {"bad_index", &Plan::bad_index, Group::fault, 2},
     {"full", &Plan::full, Group::fault, 2},
     {"tight", &Plan::tight, Group::fault, 2},
 };
@@ -73,7 +81,9 @@ constexpr std::pair<std::string_view, std::string_view> conflicts[] = {
     {"old_level", "tight"},     {"old_level", "flattens"},   {"old_level", "handovers"},     {"old_level", "cancels"},
     {"old_level", "sidelines"}, {"old_level", "min_copies"}, {"old_level", "long_absences"}, {"old_level", "cleanup"},
     {"damage", "single"},       {"damage", "conversions"},   {"damage", "cancels"},          {"damage", "flattens"},
-    {"damage", "deletions"},    {"damage", "cleanup"},       {"single", "lost_drives"}};
+    {"damage", "deletions"},    {"damage", "cleanup"},       {"single", "lost_drives"},
+ {"old_level", "resizes"}, {"damage", "resizes"}, {"old_level", "holders"}, {"locks", "holders"}, {"misreads", "single"}, {"damage", "misreads"},
+ {"full", "misreads"}, {"tight", "misreads"}, {"damage", "bad_index"}};
 
 // Switches that belong to one mechanism. Drawn one by one, they would seldom meet.
 constexpr std::string_view themes[] = {
@@ -88,6 +98,12 @@ constexpr std::string_view themes[] = {
     "damage drives coded checks trims snapshots",
     "lost_drives drives kills power cuts jams",
     "handovers locks hangups cache lags cuts repeats jams",
+    "retries snags conversions cancels snapshots short_memory small_limits many",
+    "snags locks holders handovers conversions lags many",
+    "snags deletions clones resizes coded outside",
+    "outside all_power kills many flushes min_copies",
+    "outside handovers lags many whole_trims cuts deletions",
+    "misreads bad_index snags coded kills checks",
     "drains lags single short_memory small_limits snapshots",
 };
 
@@ -155,9 +171,9 @@ Plan draw_plan(Random& random, const Words& words) {
   if (plan.old_level) plan.level = old;
   plan.redundancy = draw_redundancy(random, plan.coded, plan.single, UINT32_MAX);
   plan.members = std::max(3U, plan.redundancy.size() + std::max(below(3), plan.drains ? 1U : 0U));
-  plan.gateways = below(2);
-  plan.objects = {0, 1, 2};
-  plan.objects.resize(std::max(1U, below(4)));
+  plan.gateways = plan.outside ? 1 : below(2);
+  plan.objects.resize(plan.many ? 4 + below(6) : std::max(1U, below(4)));
+  std::iota(plan.objects.begin(), plan.objects.end(), 0U);
   if (plan.far) plan.objects.push_back(1024);
   plan.episodes = 4 + below(10);
   plan.depth = std::array{1U, 3U, 6U, 12U}[below(4)];

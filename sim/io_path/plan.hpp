@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/base/level.hpp"
+#include "core/base/limits.hpp"
 #include "core/base/random.hpp"
 #include "core/base/redundancy.hpp"
 
@@ -20,20 +21,26 @@ struct Plan {
   bool drives = false;        // each member has several, and objects move between them
   bool old_level = false;     // below ranges_level
   bool small_limits = false;  // of the owners' tables, windows and memory
+  bool outside = false;  // the owner is mostly a node without a share of the data
   bool short_memory = false;  // replicas remember few writes
   // Requests besides reads and writes.
   bool flushes = false, fua = false, trims = false, maps = false, checks = false;
   bool whole_trims = false;  // of pieces and objects
   bool ends = false;         // guests use the ends of objects too, whose files are large then
   bool far = false;          // ... and the second page of the index
+  bool many = false;  // objects, of which each episode uses a new one
   // The operator's work.
   bool snapshots = false, clones = false, flattens = false, conversions = false, handovers = false, locks = false;
   bool deletions = false;  // of snapshots and clones
   bool cancels = false;    // of conversions
+  bool resizes = false;  // of a part at the end of the VDI, which guests only read
+  bool holders = false;  // nodes are registered for a shared lock
   bool cleanup = false;    // in the end all is deleted or trimmed, and its space must return
   // Single messages.
   bool reorders = false, losses = false, repeats = false, delays = false, jams = false;
   bool retries = false;  // gateways miss replies for seconds, while VDIs change their owners
+  bool snags = false;  // see snags.hpp
+  bool misreads = false, bad_index = false;  // see lies.hpp
   // Nodes.
   bool kills = false, power = false, all_power = false, cuts = false, leases = false, hangups = false;
   bool stalls = false;  // of a node's incoming messages, or of its drives
@@ -51,8 +58,10 @@ struct Plan {
   std::uint32_t episodes = 0;
   std::uint32_t depth = 0;  // requests in flight
 
-  bool discards_records() const { return deletions || conversions; }
-  bool has_snapshots() const { return snapshots || deletions || clones || flattens; }
+  std::uint64_t used_size() const { return (objects.back() + std::uint64_t{1}) * limits::object_size; }
+  bool hides_entries() const { return deletions || resizes; }
+  bool discards_records() const { return hides_entries() || conversions; }
+  bool has_snapshots() const { return snapshots || hides_entries() || clones || flattens; }
   bool has_absences() const {
     return kills || power || all_power || cuts || leases || drains || sidelines || lost_drives;
   }

@@ -15,6 +15,7 @@
 #include "sim/io_path/peering_checker.hpp"
 #include "sim/io_path/replica_checker.hpp"
 #include "sim/io_path/retry_checker.hpp"
+#include "sim/io_path/work_checker.hpp"
 
 namespace sd::sim::io_path {
 namespace running {
@@ -24,7 +25,7 @@ class Run {
   Run(std::uint64_t seed, const Words& words, TraceSink* sink) : context_(seed, words, sink) {
     for (Observer* observer :
          std::initializer_list<Observer*>{&owners_, &peering_, &forwarding_, &collectors_, &replicas_, &retries_,
-                                          &durability_, &copies_, &guests_, &operator_, &faults_})
+                                          &durability_, &work_, &copies_, &guests_, &operator_, &faults_})
       cluster_.observe(*observer);
   }
 
@@ -34,6 +35,7 @@ class Run {
     prepare();
     for (std::uint32_t i = 0; i < context_.plan.episodes && !context_.violation; ++i) run_episode();
     if (verify() && context_.plan.cleanup) clean_up();
+    if (!context_.violation && context_.plan.checks && !context_.plan.damage) falsify();
     return report();
   }
 
@@ -62,6 +64,7 @@ class Run {
     while (!timers.empty() && timers.begin()->first <= context_.now) timers.extract(timers.begin()).mapped()();
     leader_.tick();
     cluster_.tick();
+    work_.after_tick();
   }
 
   // Runs without new faults until `obstacle` returns nothing. False if the run has failed.
@@ -114,6 +117,7 @@ class Run {
       const unsigned enough = ignores_timers ? 20 : 4;
       return what.empty() && quiet < enough ? "work begins again and again" : what;
     });
+    context_.index_was_garbled = false;
     if (rests) copies_.compare_all(!context_.plan.damage);
     return !context_.violation;
   }
@@ -157,11 +161,38 @@ class Run {
     return !context_.violation;
   }
 
+  // Recovery has only one write to bring to the member. Lost data and expelled members need more work.
+  bool restart_idle_member() {
+    const Plan& plan = context_.plan;
+    const bool is_plain = plan.level >= listing_level && !plan.expels && !plan.single && !plan.damage && !plan.lost_drives && !plan.bad_index;
+    if (!is_plain || plan.objects.size() < 2 || !cluster_.state().hidden().empty() || !context_.one_in(3)) return true;
+    Host& at = *cluster_.some_host(&Host::stores);
+    work_.expect_idle_objects(true);
+    cluster_.stop(at, false);
+    context_.after(seconds(2), [&at] { at.start(); });
+    guests_.write_first_block();
+    const bool rests = rest();
+    work_.expect_idle_objects(false);
+    return rests;
+  }
+
+  // A check makes copies equal even if no checksum shows which is wrong. Reads could return either.
+  void falsify() {
+    if (context_.plan.level < digest_level) return;
+    context_.copies_may_differ = true;
+    cluster_.lies.falsify_next_write();
+    guests_.write_first_block();
+    context_.after(seconds(2), [] {});  // until its strips are committed, because a check skips chunks without data
+    if (!finish()) return;
+    guests_.send_to_each_vdi(Kind::check);
+    rest();
+  }
+
   // Reads repair, and waiting syncs. So half of the runs lose their power first.
   bool verify() {
     operator_.unlock_all();
     if (context_.one_in(2)) {
-      if (!rest() || !repair() || !read_all()) return false;
+      if (!rest() || !repair() || !restart_idle_member() || !read_all()) return false;
       guests_.send_to_each_vdi(Kind::flush);
       finish();
     }
@@ -213,6 +244,7 @@ class Run {
   ReplicaChecker replicas_{context_};
   RetryChecker retries_{context_, cluster_};
   DurabilityChecker durability_{context_, cluster_};
+  WorkChecker work_{context_, cluster_};
   CopyChecker copies_{context_, cluster_};
   std::uint32_t steps_per_tick_ = 1;
 };

@@ -4,6 +4,7 @@
 // A run has a few episodes of requests, background work and faults. Then the faults end, and all power is lost once.
 // - Every reply to a guest fits the DeviceModel, and every error has a cause (image.hpp).
 // - Messages and proposals keep the protocol's promises (owner_checker.hpp, replica_checker.hpp, durability.hpp).
+// - Background work keeps its order and its bounds (work_checker.hpp).
 // - Without faults all requests, jobs and recovery end. Copies are then equal, and garbage goes away (copies.hpp).
 //
 // Not simulated: keepers, shards, pools, groups, the scrub, and losses beyond the redundancy.

@@ -1,0 +1,58 @@
+#include "sim/io_path/snags.hpp"
+
+#include "sim/io_path/network.hpp"
+
+namespace sd::sim::io_path {
+
+Snags::Verdict Snags::judge(const Packet& packet, const std::string& kind) {
+  if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
+    return judge_request(packet, *request, kind);
+  if (const auto* request = std::get_if<peer::GatewayRequest>(&packet.message))
+    return judge_forwarded(packet.from, *request, kind);
+  if (const auto* reply = std::get_if<peer::GatewayReply>(&packet.message)) return judge_reply(packet.to, *reply);
+  return {};
+}
+
+bool Snags::strikes(const std::string& kind) {
+  return context_.plan.snags && !context_.calm && context_.now >= place_until_ &&
+         context_.one_in(4 * rarity_.count(kind));
+}
+
+// Some outlast the longest timeouts of a handover and a conversion.
+Time Snags::some_end() { return context_.now + seconds(1) + context_.random.below(seconds(context_.one_in(4) ? 24 : 6)); }
+
+Snags::Verdict Snags::judge_request(const Packet& packet, const peer::ObjectRequest& request, const std::string& kind) {
+  if (request.asker != peer::Asker::owner || (!is_change(request) && request.op != ObjectOp::read)) return {};
+  const Place place{request.op, request.oid, request.offset, request.length};
+  const bool begins = request.length > 0 && strikes(kind);
+  if (begins) {
+    place_ = place;
+    replica_ = is_change(request) && context_.one_in(2) ? packet.to : 0;
+    place_until_ = some_end();
+  }
+  return {place == place_ && (replica_ == 0 || replica_ == packet.to) ? place_until_ : 0, begins};
+}
+
+Snags::Verdict Snags::judge_forwarded(NodeId gateway, const peer::GatewayRequest& request, const std::string& kind) {
+  using Op = peer::GatewayRequest::Op;
+  if (request.origin == 0 || request.op == Op::recall) return {};
+  const Origin origin{gateway, request.origin};
+  if (context_.plan.retries && (request.op == Op::write || request.op == Op::zero))
+    changes_[{gateway, request.id}] = origin;
+  if (const auto held = held_.find(origin); held != held_.end()) return {held->second};
+  if (!strikes(kind)) return {};
+  return {held_[origin] = some_end(), true};
+}
+
+// The change has been applied, and its gateway does not learn that.
+Snags::Verdict Snags::judge_reply(NodeId gateway, const peer::GatewayReply& reply) {
+  const auto change = changes_.find({gateway, reply.id});
+  if (change == changes_.end() || reply.status != Status::ok) return {};
+  if (const auto held = held_.find(change->second); held != held_.end())
+    return {context_.now < held->second ? never : 0};
+  if (context_.calm || !context_.one_in(1 + rarity_.count("reply"))) return {};
+  held_[change->second] = some_end();
+  return {never, true};
+}
+
+}  // namespace sd::sim::io_path
