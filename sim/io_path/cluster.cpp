@@ -125,8 +125,10 @@ void Cluster::send(Host& from, Packet&& packet, const std::string& kind) {
   announce(kind, from.id, to);
   if (to == from.id)
     local_.push_back(std::move(packet));
-  else if (host(to).alive() && network.send(std::move(packet), kind))
-    for (Observer* observer : observers_) observer->on_snag();
+  else if (host(to).alive())
+    network.send(std::move(packet), kind, [this](const Packet& held) {
+      for (Observer* observer : observers_) observer->on_snag(held);
+    });
 }
 
 void Cluster::deliver(Packet&& packet) {
@@ -141,9 +143,9 @@ void Cluster::deliver(Packet&& packet) {
     arrivals_.back().request.payload.clear();
     request->id = arrivals_.size();
     for (Observer* observer : observers_) observer->on_arrived(to, arrivals_.back());
-    if (lies.refuses(to.id, *request)) {
+    if (const Status refusal = lies.refusal(to.id, *request); refusal != Status::ok) {
       peer::ObjectReply reply = peer::addressed_reply(*request);
-      reply.status = Status::damaged;
+      reply.status = refusal;
       reply.generation = request->generation;
       to.member.fx.replies.emplace_back(packet.from, std::move(reply));
       return;

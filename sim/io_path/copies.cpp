@@ -129,6 +129,35 @@ void CopyChecker::compare_data(Oid oid, Redundancy redundancy, const std::vector
       fail(oid, redundancy.coded() ? "has a parity that does not fit its data" : "has copies that differ");
 }
 
+// The row of a copy is a block.
+Blocks CopyChecker::rows_with_data(Oid oid) {
+  const Redundancy redundancy = cluster_.state().find(oid.vid())->redundancy(oid);
+  const std::vector<NodeId> members = compare_versions(oid, true);
+  Blocks rows;
+  for (std::size_t i = 0; members.size() == redundancy.size() && i < redundancy.data; ++i) {
+    const std::uint32_t length = Guests::used_bytes / limits::block_size / redundancy.data * limits::block_size;
+    const Slice data = joined(ask(members[i], ObjectOp::read, oid, 0, length, redundancy.coded() ? i + 1 : 0).payload, context_.pool);
+    if (data.size() == length) rows |= blocks_touched(0, length) & ~blocks_of_zeros(0, data);
+  }
+  return rows;
+}
+
+void CopyChecker::check_reclaimed() {
+  const cluster::State& state = cluster_.state();
+  if (state.level < newest_level || state.hidden().empty()) return;
+  const std::vector<Oid> named = named_objects();
+  for (const Oid oid : named) {
+    const cluster::Vdi& vdi = *state.find(oid.vid());
+    const std::vector<Vid> children = state.children(vdi.vid);
+    if (!oid.is_data() || !vdi.hidden || children.size() != 1) continue;
+    const cluster::Vdi& child = *state.find(children.front());
+    const Oid own = Oid::data(child.vid, oid.index());
+    if (!child.hidden && child.redundancy(own) == vdi.redundancy(oid) && std::ranges::count(named, own) > 0 &&
+        (rows_with_data(oid) & rows_with_data(own)).any())
+      context_.fail("the deleted " + to_string(oid) + " keeps a row that its only child has too", Violation::Class::leak);
+  }
+}
+
 std::string CopyChecker::find_garbage(bool emptied) const {
   const cluster::State& state = cluster_.state();
   for (const auto& [vid, vdi] : state.vdis)

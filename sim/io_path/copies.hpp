@@ -1,5 +1,6 @@
 // Checks what the members store whenever the cluster becomes clean, and while the cluster is at rest.
 #pragma once
+#include "core/volume/layer.hpp"
 #include "sim/io_path/guests.hpp"
 
 namespace sd::sim::io_path {
@@ -11,6 +12,9 @@ class CopyChecker final : public Observer {
   // At rest all replicas of each object that an index names have one version. `with_data`: copies are equal, and parity
   // strips fit their data.
   void compare_all(bool with_data);
+  // Call it at rest, if no guest has written since the last pass over the deleted snapshots began. None of them keeps
+  // data in a row in which its only child has some.
+  void check_reclaimed();
   // If recovery has just ended, compares the versions of the objects that nobody has written in this period.
   void step();
   // Names something that should go away by itself; empty if there is nothing. `emptied`: no VDI has data or snapshots.
@@ -25,6 +29,7 @@ class CopyChecker final : public Observer {
   std::vector<NodeId> compare_versions(Oid oid, bool at_rest);
   void compare_data(Oid oid, Redundancy redundancy, const std::vector<NodeId>& members, std::uint32_t offset,
                     std::uint32_t length);
+  Blocks rows_with_data(Oid oid);
   void fail(Oid oid, const std::string& what);
 
   Context& context_;

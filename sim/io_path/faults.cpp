@@ -45,6 +45,12 @@ void Faults::on_event(const std::string& kind, NodeId at, NodeId other) {
   if (context_.one_in(2)) aim_->steps = context_.below(16);
 }
 
+void Faults::on_snag(const Packet& packet) {
+  if (faults_.empty() || aim_ || !context_.one_in(3)) return;
+  aim_ = {"a snag", context_.one_in(4) ? packet.to : packet.from};
+  aim_->steps = context_.below(32);
+}
+
 void Faults::step(bool idle) {
   if (context_.now >= absence_ends_at_) {
     absence_ends_at_ = never;

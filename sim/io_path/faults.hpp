@@ -33,6 +33,7 @@ class Faults final : public Observer {
   void on_sent(const Host& from, const Packet& packet) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_committed(const cluster::CommandBody& command) override;
+  void on_snag(const Packet& packet) override;
   void strike(const Aim& aim);
   Time duration();
   void hurt(const Host& at);

@@ -63,7 +63,18 @@ void Guests::on_event(const std::string& kind, NodeId, NodeId) {
 
 // Each set of nodes, owner and lock should see requests.
 void Guests::on_committed(const cluster::CommandBody& command) {
-  if (command.is<cluster::Remove, cluster::Join, cluster::HandOver, cluster::LockDisk, cluster::UnregisterHolder>()) left_ += context_.below(4);
+  if (command.is<cluster::Remove, cluster::Join, cluster::HandOver, cluster::SnapshotVdi, cluster::LockDisk, cluster::UnregisterHolder>()) left_ += context_.below(4);
+}
+
+// Others change the place of a request that is held.
+void Guests::on_snag(const Packet& packet) {
+  left_ += context_.below(8);
+  std::uint64_t offset = UINT64_MAX;
+  if (const auto* forwarded = std::get_if<peer::GatewayRequest>(&packet.message)) offset = forwarded->offset;
+  if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message); request && request->oid.is_data())
+    offset = std::uint64_t{request->oid.index()} * object_size + request->offset;
+  const auto place = static_cast<std::size_t>(std::ranges::lower_bound(layout_, offset) - layout_.begin());
+  if (place < reach_) changed_.fill(hot_ = place);
 }
 
 void Guests::on_stopped(const Host& at, bool) {
@@ -139,6 +150,7 @@ void Guests::write_to_each_object() {
   Image& image = *some_image([](const Image& each) { return !each.is_snapshot(); });
   for (std::size_t count = std::min<std::size_t>(context_.plan.objects.size(), 3) << context_.below(3); count > 0; --count)
     send_some(image, Kind::write);
+  if (context_.plan.whole_trims && context_.one_in(3)) send(image, request_for(Kind::zero, 0, object_size));
 }
 
 void Guests::write_first_block() { send(images.front(), request_for(Kind::write, 0, block_size)); }

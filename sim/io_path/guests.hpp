@@ -30,6 +30,7 @@ class Guests final : public Observer {
  private:
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
   void on_committed(const cluster::CommandBody& command) override;
+  void on_snag(const Packet& packet) override;
   void on_removed(Host& at) override { hang_up(at); }
   void on_stopped(const Host& at, bool power) override;
   void choose_range(IoRequest& request);

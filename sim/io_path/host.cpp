@@ -25,6 +25,7 @@ HostOptions::HostOptions(Context& context) {
     limits.objects = 1 + context.below(4);
     limits.writes_per_object = 1 + context.below(8);
     limits.forwarded_bytes = std::uint64_t{limits::block_size} << context.below(12);
+    if (context.one_in(2)) store.max_all_pending = 1 + context.below(4);
     recovery.scan_copies = 1 + context.below(8);
     recovery.periods = 2 + context.below(4);
   }
@@ -32,6 +33,8 @@ HostOptions::HostOptions(Context& context) {
   if (!context.one_in(4)) limits.trim_delay = context.some_time(seconds(1));
   if (context.one_in(3)) limits.idle_volume_lives = milliseconds(200 + context.below(1000));
   limits.attached_volume_lives = 2 * limits.idle_volume_lives;
+  limits.baseline_objects = 1;
+  limits.baseline_every = seconds(1 + context.below(4));
   budget = 1 + context.below(4);
 }
 

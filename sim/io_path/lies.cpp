@@ -25,19 +25,22 @@ bool Lies::misreads(NodeId replica) {
          context_.one_in(2);
 }
 
-bool Lies::refuses(NodeId replica, const peer::ObjectRequest& request) {
-  return request.op == ObjectOp::write && request.delta && misreads(replica);
+Status Lies::refusal(NodeId replica, const peer::ObjectRequest& request) {
+  if (request.op != ObjectOp::write || request.length == 0 || context_.calm) return Status::ok;
+  if (context_.plan.full && context_.one_in(request.oid.is_data() ? 64 : 12)) return Status::no_space;
+  return request.delta && misreads(replica) ? Status::damaged : Status::ok;
 }
 
 void Lies::alter_read(NodeId replica, const peer::ObjectRequest& request, peer::ObjectReply& reply) {
   if (context_.plan.bad_index && !request.oid.is_data()) {
     if (!context_.calm && context_.now >= garbles_until_ && context_.one_in(4))
-      garbles_until_ = context_.now + context_.some_time(seconds(3));
+      garbles_until_ = context_.now + context_.random.below(seconds(3));
     if (context_.now >= garbles_until_) return;
     context_.index_was_garbled = true;
     context_.trace("fault", [] { return "an index page names another VDI"; });
     return set_first_word(reply.payload, request.vid ^ 1U << 20);
   }
+  if (context_.plan.misreads && !context_.calm && replica != damaged_node && context_.one_in(8)) reply.generation = 0;  // ignored
   if (!misreads(replica)) return;
   context_.trace("fault", [] { return "a read fails, or returns an old copy"; });
   if (context_.one_in(4)) {

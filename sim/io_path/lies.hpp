@@ -1,6 +1,8 @@
 // Faults of drives that a replica's store does not hide, made by changing messages when they arrive:
 // - With Plan::misreads one node fails reads, returns copies that have lost their writes, and cannot read the parity
-//   that a write changes. It does so only while all other replicas are there, so no request may fail.
+//   that a write changes. It does so only while all other replicas are there, so no request may fail. They
+//   reply late at times.
+// - With Plan::full any replica lacks the space for a single write.
 // - With Plan::bad_index all replicas return index pages that name another VDI, for a moment.
 // - On demand, a replica stores other bytes than it was sent, with valid checksums.
 #pragma once
@@ -15,8 +17,8 @@ class Lies {
   Lies(Context& context, const Cluster& cluster) : context_(context), cluster_(cluster) {}
 
   void alter(Packet& packet);
-  // True if the replica is to reply `damaged` instead of taking this request.
-  bool refuses(NodeId replica, const peer::ObjectRequest& request);
+  // The replica's reply instead of taking this request; ok if it takes it.
+  Status refusal(NodeId replica, const peer::ObjectRequest& request);
   void falsify_next_write() { falsifies_ = true; }
 
  private:

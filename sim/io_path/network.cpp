@@ -38,9 +38,11 @@ void Network::begin_episode() {
   }
 }
 
-bool Network::send(Packet&& packet, const std::string& kind) {
+void Network::send(Packet&& packet, const std::string& kind, const std::function<void(const Packet&)>& on_snag) {
   const Snags::Verdict snag = snags_.judge(packet, kind);
   if (snag.begins) context_.trace("net", [&] { return "snag: " + describe(packet); });
+  if (snag.begins) on_snag(packet);
+  if (context_.plan.repeats && !context_.calm) stray(packet);
   if (snag.not_before == never) {
     lose(packet);
   } else if (snag.not_before > context_.now) {
@@ -49,7 +51,16 @@ bool Network::send(Packet&& packet, const std::string& kind) {
   } else {
     transmit(std::move(packet), kind);
   }
-  return snag.begins;
+}
+
+// As if the node had taken the receiver's address. That can only harm an earlier request which is on its way there.
+void Network::stray(const Packet& packet) {
+  const auto is_forwarded = [](const Packet& each) { return std::holds_alternative<peer::GatewayRequest>(each.message); };
+  if (!is_forwarded(packet)) return;
+  const auto earlier = std::ranges::find_if(packets_, [&](const Packet& each) {
+    return is_forwarded(each) && each.from == packet.from && each.to != packet.to;
+  });
+  if (earlier != packets_.end()) packets_.push_back({packet.from, earlier->to, packet.message});
 }
 
 void Network::lose(const Packet& packet) {

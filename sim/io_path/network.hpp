@@ -1,5 +1,5 @@
 // The messages between nodes. Each reaches the process that it was sent to, or nobody. It may be overtaken, delayed for
-// seconds, lost or repeated. A run picks a few kinds of message to which that happens often. In a jam, all messages of
+// seconds, lost or repeated, and a repeated request may reach another node. A run picks a few kinds of message to which that happens often. In a jam, all messages of
 // one kind to one node are held or lost for a while.
 #pragma once
 #include <deque>
@@ -34,7 +34,7 @@ class Network {
   explicit Network(Context& context) : context_(context) {}
 
   void begin_episode();
-  bool send(Packet&& packet, const std::string& kind);  // true: a snag begins with it
+  void send(Packet&& packet, const std::string& kind, const std::function<void(const Packet&)>& on_snag);
   // The number of packets that can arrive now. `take` removes one of them, and must follow directly.
   std::size_t count_ready();
   Packet take(std::size_t number);
@@ -51,6 +51,7 @@ class Network {
  private:
   void transmit(Packet&& packet, const std::string& kind);
   void lose(const Packet& packet);
+  void stray(const Packet& packet);
   void echo(Packet packet);
 
   struct Held {

@@ -30,10 +30,11 @@ void Operator::on_event(const std::string& kind, NodeId, NodeId) {
   if (left_ > 0 && steps_ == 0 && context_.one_in(8 * events_.count(kind))) steps_ = 1 + context_.below(8);
 }
 
-void Operator::on_snag() {
+// Only another owner has to look up a retry whose reply was lost.
+void Operator::on_snag(const Packet& packet) {
   if (actions_.empty()) return;
-  if (context_.one_in(2)) due_.push_back(context_.pick(actions_));
-  for (std::uint32_t count = context_.below(3); count > 0; --count) soon(context_.pick(actions_));
+  due_.push_back(std::holds_alternative<peer::GatewayReply>(packet.message) ? &Operator::hand_over : context_.pick(actions_));
+  for (std::uint32_t count = context_.below(4); count > 0; --count) soon(context_.pick(actions_));
 }
 
 // The former owner may get the VDI back before it has seen it go.
@@ -120,7 +121,7 @@ void Operator::convert(Image& image) {
 }
 
 void Operator::hand_over(Image& image) {
-  const cluster::Vdi& vdi = *(context_.one_in(2) ? &image : guests_.some_image(&Image::is_ready))->vdi();
+  const cluster::Vdi& vdi = *(!context_.one_in(4) ? &image : guests_.some_image(&Image::is_ready))->vdi();
   if (vdi.owner == 0 || !cluster_.host(vdi.owner).alive()) return;
   Host& owner = cluster_.host(vdi.owner);
   const Host& any = context_.pick(cluster_.hosts);

@@ -14,6 +14,7 @@ class Operator final : public Observer {
   void step();
   bool needs_snapshots() const { return context_.plan.deletions || context_.plan.clones || context_.plan.flattens; }
   void take_snapshot(Image& image);
+  void clone(Image& image);
   void unlock_all();
   void delete_all_but_first();
 
@@ -21,11 +22,10 @@ class Operator final : public Observer {
   using Action = void (Operator::*)(Image&);
 
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
-  void on_snag() override;
+  void on_snag(const Packet& packet) override;
   void on_committed(const cluster::CommandBody& command) override;
   void soon(Action action);
   bool order(const char* what, const cluster::Vdi& vdi, cluster::CommandBody&& command);
-  void clone(Image& image);
   void delete_some(Image& image);
   void flatten(Image& image);
   void convert(Image& image);

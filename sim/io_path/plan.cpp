@@ -24,7 +24,7 @@ constexpr Switch switches[] = {
     {"min_copies", &Plan::min_copies, Group::other, 10},
     {"single", &Plan::single, Group::other, 8},
     {"drives", &Plan::drives, Group::other, 15},
-    {"old_level", &Plan::old_level, Group::other, 10},
+    {"old_level", &Plan::old_level, Group::other, 6},
     {"small_limits", &Plan::small_limits, Group::other, 30},
     {"short_memory", &Plan::short_memory, Group::other, 25},
     {"flushes", &Plan::flushes, Group::other, 60},
@@ -47,6 +47,7 @@ constexpr Switch switches[] = {
     {"retries", &Plan::retries, Group::other, 8},
     {"expels", &Plan::expels, Group::other, 25},
     {"long_absences", &Plan::long_absences, Group::other, 10},
+    {"no_recovery", &Plan::no_recovery, Group::other, 10},
     {"strict", &Plan::strict, Group::other, 15},
     {"snapshots", &Plan::snapshots, Group::work, 4},
     {"deletions", &Plan::deletions, Group::work, 6},
@@ -83,27 +84,31 @@ constexpr std::pair<std::string_view, std::string_view> conflicts[] = {
     {"damage", "single"},       {"damage", "conversions"},   {"damage", "cancels"},          {"damage", "flattens"},
     {"damage", "deletions"},    {"damage", "cleanup"},       {"single", "lost_drives"},
  {"old_level", "resizes"}, {"damage", "resizes"}, {"old_level", "holders"}, {"locks", "holders"}, {"misreads", "single"}, {"damage", "misreads"},
- {"full", "misreads"}, {"tight", "misreads"}, {"damage", "bad_index"}};
+ {"full", "misreads"}, {"tight", "misreads"}, {"damage", "bad_index"}, {"old_level", "no_recovery"}};
 
-// Switches that belong to one mechanism. Drawn one by one, they would seldom meet.
+// Switches that belong to one mechanism. Drawn one by one, they would seldom meet. Those with a plus are always on.
 constexpr std::string_view themes[] = {
-    "retries kills short_memory small_limits trims whole_trims snapshots deletions",
-    "retries kills handovers conversions cancels jams",
+    "+retries +short_memory kills small_limits trims whole_trims snapshots deletions",
+    "+retries +conversions kills cancels short_memory jams",
+    "+retries +small_limits +snapshots short_memory many",
     "cuts power kills jams flushes cache expels",
-    "cuts kills all_power long_absences min_copies sidelines flushes",
-    "tight full cuts power drains expels repeats jams",
-    "deletions clones flattens trims whole_trims jams lags all_power",
-    "whole_trims repeats jams cuts power cleanup small_limits",
+    "cuts kills all_power long_absences min_copies sidelines flushes no_recovery",
+    "+tight full cuts power drains expels repeats jams",
+    "+full +snapshots whole_trims flattens handovers kills coded many",
+    "+deletions +clones flattens trims whole_trims jams lags all_power",
+    "+deletions +snags clones resizes whole_trims outside",
+    "+deletions +coded snags cuts",
+    "+whole_trims repeats jams cuts power cleanup small_limits many",
     "damage drives coded kills checks repeats",
     "damage drives coded checks trims snapshots",
     "lost_drives drives kills power cuts jams",
     "handovers locks hangups cache lags cuts repeats jams",
-    "retries snags conversions cancels snapshots short_memory small_limits many",
-    "snags locks holders handovers conversions lags many",
-    "snags deletions clones resizes coded outside",
-    "outside all_power kills many flushes min_copies",
-    "outside handovers lags many whole_trims cuts deletions",
-    "misreads bad_index snags coded kills checks",
+    "+snags +handovers holders conversions many clones repeats",
+    "+outside +lags +many whole_trims holders",
+    "+outside +all_power +many flushes min_copies no_recovery",
+    "+coded +small_limits +many +no_recovery kills cuts",
+    "+bad_index +kills misreads snapshots checks",
+    "+old_level +kills cuts power many",
     "drains lags single short_memory small_limits snapshots",
 };
 
@@ -125,12 +130,15 @@ void turn_on(Plan& plan, Random& random, Group group, std::uint64_t count) {
 void draw_switches(Plan& plan, Random& random, const Words& words) {
   for (const Switch& each : switches)
     if (each.group == Group::other) plan.*each.field = random.below(100) < each.weight;
-  if (random.below(3) == 0) {
+  if (random.below(4) == 0) {
     turn_on(plan, random, Group::work, random.below(3));
     turn_on(plan, random, Group::fault, std::array{1U, 1U, 2U, 2U, 2U, 3U, 3U, 6U}[random.below(8)]);
   } else {
-    for (const auto name : std::views::split(themes[random.below(std::size(themes))], ' '))
-      field_of(plan, std::string_view(name)) = random.below(3) != 0;
+    for (const auto word : std::views::split(themes[random.below(std::size(themes))], ' ')) {
+      const std::string_view name(word);
+      const bool always = name.starts_with('+');
+      field_of(plan, name.substr(always ? 1 : 0)) = always || random.below(3) != 0;
+    }
     turn_on(plan, random, Group::work, random.below(4) / 3);
     turn_on(plan, random, Group::fault, random.below(4) / 3);
   }
@@ -167,7 +175,7 @@ Plan draw_plan(Random& random, const Words& words) {
   const auto below = [&](std::uint32_t bound) { return static_cast<std::uint32_t>(random.below(bound)); };
   Plan plan;
   planning::draw_switches(plan, random, words);
-  const Level old = below(2) == 0 ? first_level : listing_level;
+  const Level old = below(3) != 0 ? first_level : listing_level;
   if (plan.old_level) plan.level = old;
   plan.redundancy = draw_redundancy(random, plan.coded, plan.single, UINT32_MAX);
   plan.members = std::max(3U, plan.redundancy.size() + std::max(below(3), plan.drains ? 1U : 0U));

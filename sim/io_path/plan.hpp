@@ -49,6 +49,7 @@ struct Plan {
   bool tight = false;          // a member has space for writes, and none for copies
   bool expels = false;         // the share of a member that is down goes to others
   bool long_absences = false;  // beyond the timeout of peering
+  bool no_recovery = false;  // it is switched off until the faults and the requests have ended
   bool strict = false;         // no more members are in trouble than an object can spare, unless all lose power
 
   Level level = newest_level;

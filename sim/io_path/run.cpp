@@ -89,12 +89,19 @@ class Run {
     return cluster_.state().converting().empty() ? "" : "a conversion has not ended";
   }
 
+  // Requests do not depend on recovery.
+  bool resume_recovery() {
+    if (!cluster_.state().recovery_off) return true;
+    return await([&] { return guests_.waiting() > 0 ? "a guest waits for recovery" : ""; }) && cluster_.commit(cluster::SwitchRecovery{true});
+  }
+
   bool finish() {
     return await([&] { return unfinished(); });
   }
 
   // Waits until all is done and stays so, because some work is retried after a pause. Then compares the copies.
   bool rest() {
+    if (!resume_recovery()) return false;
     // Deleted snapshots and lost blocks keep a timer for as long as they exist.
     const bool may_lose_blocks = context_.plan.damage && context_.plan.has_absences();
     const auto works = [&](const Host& at) {
@@ -128,6 +135,7 @@ class Run {
       guests_.write_to_each_object();
       if (finish()) operator_.take_snapshot(guests_.images.front());
     }
+    if (context_.plan.clones && !context_.violation && context_.one_in(2)) operator_.clone(guests_.images.front());
     if (context_.violation || context_.one_in(2)) return;
     guests_.write_to_each_object();
     finish();
@@ -135,6 +143,7 @@ class Run {
 
   void run_episode() {
     context_.calm = false;
+    if (context_.plan.no_recovery && !cluster_.state().recovery_off) cluster_.commit(cluster::SwitchRecovery{false});
     guests_.begin_burst();
     cluster_.network.begin_episode();
     operator_.begin_episode();
@@ -191,6 +200,7 @@ class Run {
   // Reads repair, and waiting syncs. So half of the runs lose their power first.
   bool verify() {
     operator_.unlock_all();
+    if (!resume_recovery()) return false;
     if (context_.one_in(2)) {
       if (!rest() || !repair() || !restart_idle_member() || !read_all()) return false;
       guests_.send_to_each_vdi(Kind::flush);
@@ -199,7 +209,9 @@ class Run {
     if (context_.violation) return false;
     context_.calm = true;
     faults_.lose_all_power();
-    return rest() && read_all();
+    if (!rest()) return false;
+    copies_.check_reclaimed();
+    return read_all();
   }
 
   void clean_up() {

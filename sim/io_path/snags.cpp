@@ -19,7 +19,10 @@ bool Snags::strikes(const std::string& kind) {
 }
 
 // Some outlast the longest timeouts of a handover and a conversion.
-Time Snags::some_end() { return context_.now + seconds(1) + context_.random.below(seconds(context_.one_in(4) ? 24 : 6)); }
+Time Snags::some_end() { 
+  const Time least = seconds(context_.one_in(context_.plan.handovers ? 3 : 8) ? 20 : 1);
+  return context_.now + least + context_.random.below(seconds(6));
+}
 
 Snags::Verdict Snags::judge_request(const Packet& packet, const peer::ObjectRequest& request, const std::string& kind) {
   if (request.asker != peer::Asker::owner || (!is_change(request) && request.op != ObjectOp::read)) return {};

@@ -15,6 +15,12 @@ void WorkChecker::after_tick() {
   }
 }
 
+void WorkChecker::on_submitted(const Host&, std::uint64_t, const IoRequest& request) {
+  page_reads_.clear();
+  for (std::uint64_t at = request.offset; request.kind == IoRequest::Kind::zero && at < request.offset + request.length; at = (at / limits::object_size + 1) * limits::object_size)
+    trimmed_.insert(at / limits::object_size);
+}
+
 void WorkChecker::on_sent(const Host& from, const Packet& packet) {
   if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message)) check_request(from, packet, *request);
   if (const auto* scan = std::get_if<peer::ScanRequest>(&packet.message)) check_scan(from, *scan);
@@ -25,16 +31,15 @@ void WorkChecker::check_request(const Host& from, const Packet& packet, const pe
   if (request.op == ObjectOp::lost) reported_.insert(request.vid);
   const cluster::Vdi* vdi = from.state.find(request.vid);
   if (request.asker != peer::Asker::owner || !vdi) return;
-  if (idle_objects_ && request.op == ObjectOp::query && request.oid.is_data() && request.oid.index() != 0)
+  if (idle_objects_ && request.op == ObjectOp::query && request.oid.is_data() && request.oid.index() != 0 &&
+ !cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
     fail("a restart makes the owner peer an unchanged object: " + describe(packet));
   const std::uint64_t most_page_reads = 40 + vdi->objects();  // an audit tries each object once
   if (request.op == ObjectOp::read && !request.oid.is_data() &&
       ++page_reads_[{request.oid, request.offset}] > most_page_reads)
     fail("an index page is read again and again without a pause: " + describe(packet));
-  // Trims of guests, and the work that they cause, may use the reserve too.
-  const bool has_trims = context_.plan.trims || context_.plan.whole_trims || context_.plan.cleanup;
   const bool is_move = request.op == ObjectOp::write && request.trims && request.oid.is_data() && !vdi->hidden &&
-                       vdi->predecessor == 0 && vdi->successor == 0 && !has_trims;
+                       vdi->predecessor == 0 && vdi->successor == 0 && !trimmed_.contains(request.oid.index());
   if (is_move && from.state.level >= reserve_moves_level && !reserves_.contains(request.vid))
     fail("blocks are moved into a reserve that no replica has confirmed: " + describe(packet));
 }

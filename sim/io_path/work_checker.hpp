@@ -1,7 +1,7 @@
 // Checks the order and the amount of background work. Mistakes there cost time or space, and no read shows them.
 // - The first scan of a range that has lost replicas is limited to the most endangered objects, unless its history is
 //   too long: then it is recovered in full.
-// - The restart of a member costs no peering of the objects that nobody uses meanwhile.
+// - The restart of a member makes recovery peer none of the objects that nobody uses meanwhile.
 // - An owner pauses before it reads an unusable index page again.
 // - A handover releases its VDI or ends within its timeouts.
 // - Below ranges_level, an unused VDI goes to the node that the ring names, unless that takes seconds.
@@ -22,7 +22,7 @@ class WorkChecker final : public Observer {
  private:
   void on_sent(const Host& from, const Packet& packet) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
-  void on_submitted(const Host&, std::uint64_t, const IoRequest&) override { page_reads_.clear(); }
+  void on_submitted(const Host& at, std::uint64_t ticket, const IoRequest& request) override;
   void on_handover(const Host& owner) override { handovers_[owner.id] = context_.now; }
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
   void on_committed(const cluster::CommandBody& command) override;
@@ -39,6 +39,7 @@ class WorkChecker final : public Observer {
   std::map<NodeId, Time> handovers_;                              // when each node began its last one
   std::set<std::pair<NodeId, std::uint64_t>> adoptions_;          // by sender and id
   std::set<Vid> reserves_;  // to whose owners a replica has confirmed one
+  std::set<std::uint64_t> trimmed_;  // objects: a guest's trim may use the reserve too
   std::set<Vid> reported_;                                        // to some node, as having a lost copy
   std::map<Epoch, Time> epochs_began_;
 };
