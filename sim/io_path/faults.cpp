@@ -46,7 +46,7 @@ void Faults::on_event(const std::string& kind, NodeId at, NodeId other) {
 }
 
 void Faults::on_snag(const Packet& packet) {
-  if (faults_.empty() || aim_ || !context_.one_in(3)) return;
+  if (faults_.empty() || aim_ || !context_.one_in(std::holds_alternative<peer::GatewayReply>(packet.message) ? 2 : 5)) return;
   aim_ = {"a snag", context_.one_in(4) ? packet.to : packet.from};
   aim_->steps = context_.below(32);
 }
@@ -224,6 +224,10 @@ void Faults::on_sent(const Host&, const Packet& packet) {
 // A copy that fails for lack of space stays incomplete, also in a clean epoch.
 void Faults::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
   const peer::ObjectRequest& request = arrival.request;
+  // An object is new only once, and its entry stays volatile only for a moment.
+  const bool is_entry = request.op == ObjectOp::write && !request.oid.is_data() && request.length > 0;
+  if (is_entry && context_.plan.outside && context_.plan.all_power && !context_.calm && left_ > 0 && !aim_ && context_.one_in(4))
+    aim_ = {"an index entry", at.id, 8 + context_.below(64)};
   if (request.op != ObjectOp::pull && request.op != ObjectOp::collect && request.op != ObjectOp::remove) return;
   if (reply.status == Status::ok)
     interrupted_[at.id].erase(request.oid);

@@ -87,6 +87,9 @@ void Guests::hang_up(Host& at) {
 }
 
 bool Guests::step(bool idle) {
+  for (Image& image : images)
+    for (const auto& [offset, length] : std::exchange(image.slow_changes, {}))
+      if (image.is_ready()) send(image, request_for(Kind::read, offset, std::min<std::uint64_t>(length, used_bytes)));
   if (context_.calm || left_ == 0 || !context_.one_in(idle ? 1 + pace_ / 8 : pace_)) return false;
   // Requests that are stuck must not keep all others away.
   stuck_ = idle ? waiting() : std::min(stuck_, waiting());
@@ -109,7 +112,8 @@ void Guests::choose_range(IoRequest& request) {
                                                                          : context_.below(reach_);
   if (request.is_change()) context_.pick(changed_) = first;
   std::size_t last = std::min(reach_ - 1, first + context_.below(context_.one_in(6) ? 12 : 2));
-  const std::uint64_t longest = request.is_trim() && plan.whole_trims ? 2 * object_size : limits::chunk_size;
+  std::uint64_t longest = request.kind == Kind::write && !context_.one_in(4) ? 3 * block_size : limits::chunk_size;
+  if (request.is_trim() && plan.whole_trims) longest = 2 * object_size;
   while (layout_[last] - layout_[first] > longest) --last;
   std::uint64_t unit = context_.one_in(2)                              ? limits::sector_size
                        : context_.one_in(request.is_change() ? 24 : 2) ? limits::chunk_size
@@ -150,7 +154,6 @@ void Guests::write_to_each_object() {
   Image& image = *some_image([](const Image& each) { return !each.is_snapshot(); });
   for (std::size_t count = std::min<std::size_t>(context_.plan.objects.size(), 3) << context_.below(3); count > 0; --count)
     send_some(image, Kind::write);
-  if (context_.plan.whole_trims && context_.one_in(3)) send(image, request_for(Kind::zero, 0, object_size));
 }
 
 void Guests::write_first_block() { send(images.front(), request_for(Kind::write, 0, block_size)); }

@@ -1,5 +1,6 @@
 // The load: bursts of requests through any node, for a few places of each VDI and snapshot, so that requests meet.
-// Rare events start bursts too, so that requests also meet each stage of background work.
+// Rare events start bursts too, so that requests also meet each stage of background work. A change that
+// took long is often read back at once.
 #pragma once
 #include "sim/io_path/image.hpp"
 

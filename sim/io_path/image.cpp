@@ -122,6 +122,8 @@ void Image::on_done(const IoDone& done) {
   if (!at.serving && at.served_until < pending.began) context_.fail(text() + " without a lease");
   if (pending.is_fenced && pending.request.kind <= Kind::zero) context_.fail(text() + " for a client that has lost its lock");
   cluster_.announce("end of " + name_of(pending.request), pending.gateway, pending.gateway);
+  if (pending.request.is_change() && context_.now >= pending.began + seconds(1) && context_.one_in(2))
+    slow_changes.emplace_back(pending.request.offset, pending.request.length);
   const Slice data = joined(done.payload, context_.pool);
   switch (pending.request.kind) {
     case Kind::check: model_->unknown(pending.op); return end_check(data);

@@ -22,7 +22,7 @@ Operator::Operator(Context& context, Cluster& cluster, Guests& guests)
 void Operator::begin_episode() {
   if (actions_.empty()) return;
   left_ = context_.below(context_.plan.cancels || context_.plan.locks || context_.plan.holders ? 5 : 3);
-  steps_ = 1 + context_.below(100);
+  steps_ = 1 + context_.below(context_.one_in(2) ? 100 : 12);
   events_.fade();
 }
 
@@ -79,7 +79,10 @@ void Operator::clone(Image& image) {
 }
 
 void Operator::delete_some(Image& image) {
-  const Image* doomed = guests_.some_image([&](const Image& each) { return &each != &guests_.images.front(); });
+  const bool wants_parent = context_.one_in(3);
+  const Image* doomed = guests_.some_image([&](const Image& each) {
+    return &each != &guests_.images.front() && (!wants_parent || each.vdi()->vid == image.vdi()->parent);
+  });
   if (!doomed) return take_snapshot(image);
   // Below retries_level, a write whose snapshot was reclaimed can be applied twice.
   if (context_.plan.level < retries_level && guests_.waiting() > 0) return;

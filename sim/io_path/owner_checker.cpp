@@ -58,10 +58,9 @@ void OwnerChecker::on_sent(const Host& from, const Packet& packet) {
   if (request->op == ObjectOp::collect && (context_.plan.power || context_.plan.all_power))
     std::erase_if(attempts_, [&](const auto& each) { return each.first.second == request->oid.index(); });
   if (request->op == ObjectOp::query || request->op == ObjectOp::collect) examined_.emplace(from.id, request->oid);
-  if (request->op == ObjectOp::query) refused_.reset();
   if (request->op == ObjectOp::read) check_read(from, packet.to, *request);
   if (request->op == ObjectOp::query)
-    for (auto& [version, write] : writes_[request->oid]) write.ended = write.was_peered = true;
+    for (auto& [version, write] : writes_[request->oid]) write.ended = true;
 }
 
 void OwnerChecker::on_committed(const cluster::CommandBody&) {
@@ -79,7 +78,6 @@ void OwnerChecker::check_read(const Host& from, NodeId to, const peer::ObjectReq
     context_.fail(what + ": " + describe(Packet{from.id, to, request}));
   };
   if (!from.serving && request.strip == 0) fail("a read begins without a lease");
-  if (refused_ == std::pair(from.id, request.oid) && refused_at_ == context_.hash.steps()) fail("a read begins before peering has decided on a refused write");
   for (const auto& [version, write] : writes_[request.oid]) {
     if (!is_open(write) || version.log_index() != request.generation || !write.ranges.contains(request.strip)) continue;
     const auto [offset, length] = write.ranges.at(request.strip);
@@ -91,7 +89,6 @@ void OwnerChecker::check_read(const Host& from, NodeId to, const peer::ObjectReq
 void OwnerChecker::on_delivered(const Host& to, const Packet& packet) {
   early_ = {};
   const peer::ObjectRequest* read = cluster_.request_of(packet);
-  note_refusal(to, packet);
   if (!read || read->op != ObjectOp::read || read->asker != peer::Asker::owner || !read->oid.is_data() || read->blocks)
     return;
   const auto& reply = std::get<peer::ObjectReply>(packet.message);
@@ -105,16 +102,6 @@ void OwnerChecker::on_delivered(const Host& to, const Packet& packet) {
       early_ = {to.id, read->vid, read->oid.index() * std::uint64_t{limits::object_size} + first,
                 context_.hash.steps()};
   }
-}
-
-void OwnerChecker::note_refusal(const Host& owner, const Packet& packet) {
-  refused_.reset();
-  const peer::ObjectRequest* request = cluster_.request_of(packet);
-  if (!request || !is_change(*request) || request->generation != owner.state.generation(request->vid) ||
-      std::get<peer::ObjectReply>(packet.message).status != Status::no_space || writes_[request->oid][request->version].was_peered)
-    return;
-  refused_ = {owner.id, request->oid};
-  refused_at_ = context_.hash.steps();
 }
 
 void OwnerChecker::check_acknowledged(Origin origin) {
@@ -151,6 +138,20 @@ void OwnerChecker::check_lock(Vid vid, std::uint64_t lock) {
         context_.fail("the holder of a lock is served while the earlier write " + describe(version) + " is in flight");
 }
 
+void OwnerChecker::check_entry(const Host& from, const cluster::Vdi& vdi, const peer::ObjectRequest& request) {
+  const Oid oid = Oid::data(vdi.vid, request.offset / limits::index_entry_size);
+  const Redundancy redundancy = vdi.redundancy(oid);
+  // The owner may have decided in an earlier generation.
+  const auto first = first_change_.find(oid.index());
+  if (!redundancy.coded() || first == first_change_.end() || first->second < request.generation || !writes_[oid].empty() ||
+      ObjectMap::entries_of(request.payload, vdi.vid).front().owner != vdi.vid)
+    return;
+  for (const auto& period : from.placement.of(vdi.pool).history(from.state, oid))
+    for (const NodeId id : period.acting(oid, redundancy.size()))
+      if (!from.state.is_up(id))
+        context_.fail("the index names " + to_string(oid) + " before anything outranks what node" + std::to_string(id) + " may hold");
+}
+
 void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRequest& request) {
   const auto fail = [&](const std::string& what) {
     context_.fail(what + ": " + describe(Packet{from.id, to, request}));
@@ -163,10 +164,11 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
   if (write.ranges.try_emplace(request.strip, range).first->second != range || write.origin != request.origin)
     fail("two writes have one version");
   const cluster::Vdi* vdi = from.state.find(request.vid);
+  if (is_new && vdi && !request.oid.is_data() && request.length == limits::index_entry_size) check_entry(from, *vdi, request);
   if (!is_new || request.origin == Origin{} || !vdi) return;
   write.oid = request.oid;
   write.version = request.version;
-  write.lock = vdi->lock.index;
+  write.lock = (vdi->predecessor != 0 ? from.state.find(vdi->predecessor) : vdi)->lock.index;
   write.minimum = cluster::min_replicas(from.state, *vdi);
   // Its index entry may have been lost with the power, and then replicas still hold the earlier object.
   if (request.previous == Version{} && request.oid.is_data() && !examined_.contains({from.id, request.oid}) &&

@@ -6,7 +6,7 @@
 //   the format level lets background jobs discard its record.
 // - A guest's write is acknowledged only when the minimum of replicas has had it.
 // - An object moves to another redundancy only after the writes to it, and gets none afterwards.
-// - After a replica has refused a write, no read of its object begins before a peering.
+// - While a former replica is absent, a new erasure-coded object gets a version before its index entry.
 // - A read does not return a write that is still in flight.
 // - The holder of a lock is served only after the changes that began before it.
 #pragma once
@@ -28,7 +28,6 @@ class OwnerChecker final : public Observer {
     std::size_t minimum = 0;
     std::uint64_t lock = 0;  // the log index of the VDI's lock when it was first sent
     bool ended = false;      // a replica has refused it, or its object has been peered since
-    bool was_peered = false;
   };
   struct Read {
     NodeId gateway = 0;
@@ -52,11 +51,11 @@ class OwnerChecker final : public Observer {
   void on_committed(const cluster::CommandBody& command) override;
   void on_forwarded_reply(const Host& owner, NodeId gateway, const peer::GatewayReply& reply);
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
-  void note_refusal(const Host& owner, const Packet& packet);
   void check_acknowledged(Origin origin);
   void note_first_change(const IoRequest& request);
   void check_read(const Host& from, NodeId to, const peer::ObjectRequest& request);
   void check_write(const Host& from, NodeId to, const peer::ObjectRequest& request);
+  void check_entry(const Host& from, const cluster::Vdi& vdi, const peer::ObjectRequest& request);
   void check_answer(const Host& owner, Vid vid, std::uint64_t offset, std::uint64_t length);
   void check_lock(Vid vid, std::uint64_t lock);
   [[nodiscard]] static bool is_open(const Write& write) { return !write.ended && write.taken_by != write.sent_to; }
@@ -74,8 +73,6 @@ class OwnerChecker final : public Observer {
   EarlyData early_;
   std::map<Oid, std::map<NodeId, Version>> reached_;  // the newest that each replica has ever reported
   std::map<std::uint64_t, Origin> client_writes_;  // by ticket
-  std::optional<std::pair<NodeId, Oid>> refused_;  // while the owner handles the refusal of a write in flight
-  std::uint64_t refused_at_ = 0;  // that step
 };
 
 }  // namespace sd::sim::io_path

@@ -103,7 +103,7 @@ class Run {
   bool rest() {
     if (!resume_recovery()) return false;
     // Deleted snapshots and lost blocks keep a timer for as long as they exist.
-    const bool may_lose_blocks = context_.plan.damage && context_.plan.has_absences();
+    const bool may_lose_blocks = (context_.plan.damage && context_.plan.has_absences()) || context_.plan.bad_index;
     const auto works = [&](const Host& at) {
       if (at.member.busy() || at.member.replica().under_way() > 0) return true;
       if (!at.state.hidden().empty()) return !at.gateway->reclaimed();
@@ -131,8 +131,12 @@ class Run {
 
   void prepare() {
     const bool layered = operator_.needs_snapshots() || (context_.plan.snapshots && context_.one_in(2));
-    for (std::uint32_t layers = layered ? 1 + context_.below(3) : 0; finish() && layers > 0; --layers) {
-      guests_.write_to_each_object();
+    const std::uint32_t all = layered ? 1 + context_.below(3) : 0;
+    for (std::uint32_t layers = all; finish() && layers > 0; --layers) {
+      if (context_.plan.whole_trims && layers < all && context_.one_in(2))
+        guests_.send_to_each_vdi(Kind::zero);
+      else
+        guests_.write_to_each_object();
       if (finish()) operator_.take_snapshot(guests_.images.front());
     }
     if (context_.plan.clones && !context_.violation && context_.one_in(2)) operator_.clone(guests_.images.front());

@@ -20,7 +20,7 @@ bool Snags::strikes(const std::string& kind) {
 
 // Some outlast the longest timeouts of a handover and a conversion.
 Time Snags::some_end() { 
-  const Time least = seconds(context_.one_in(context_.plan.handovers ? 3 : 8) ? 20 : 1);
+  const Time least = seconds(context_.one_in(context_.plan.handovers ? 3 : 8) ? 20 : 2);
   return context_.now + least + context_.random.below(seconds(6));
 }
 
