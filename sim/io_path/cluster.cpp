@@ -183,7 +183,7 @@ bool Cluster::commit(cluster::CommandBody&& command) {
 }
 
 void Cluster::follow_log(Host& at) {
-  const std::uint64_t end = log_.size() - (context_.one_in(3) ? 0 : context_.below(log_.size() - at.state.applied));
+  const std::uint64_t end = log_.size() - (context_.one_in(2) ? 0 : context_.below(log_.size() - at.state.applied));
   const bool was_member = at.in_cluster();
   while (at.state.applied < end) at.state.apply(at.state.applied + 1, log_[at.state.applied]);
   at.placement.follow(at.state);

@@ -68,6 +68,28 @@ void CopyChecker::step() {
   for (const Oid oid : named_objects()) compare_versions(oid, false);
 }
 
+void CopyChecker::on_sent(const Host&, const Packet& packet) {
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  if (has_lost_power_ && request && request->op == ObjectOp::write && request->origin != Origin{} &&
+      std::exchange(written_in_[request->oid], request->generation) != request->generation)
+    unchecked_.push_back(request->oid);
+}
+
+void CopyChecker::check_entries() {
+  constexpr std::uint32_t size = limits::index_entry_size;
+  const cluster::State& state = cluster_.state();
+  for (const Oid oid : std::exchange(unchecked_, {})) {
+    const auto lacks_entry = [&](const Host& at) {
+      if (!at.alive() || !state.is_up(at.id, at.incarnation) || at.member.store().missing_since()) return false;
+      const auto reply = ask(at.id, ObjectOp::read, Oid::index_object(oid.vid(), 0), oid.index() * size, size);
+      return reply.status == Status::not_found ||
+             (reply.status == Status::ok && ObjectMap::entries_of(reply.payload, oid.vid()).front().owner == 0);
+    };
+    if (state.find(oid.vid()) && written_in_[oid] == state.generation(oid.vid()) && std::ranges::all_of(cluster_.hosts, lacks_entry))
+      context_.fail("a guest writes to " + to_string(oid) + ", whose entry all members have lost", Violation::Class::durability);
+  }
+}
+
 void CopyChecker::compare_all(bool with_data) {
   for (const Oid oid : named_objects()) {
     const Redundancy redundancy = cluster_.state().find(oid.vid())->redundancy(oid);

@@ -17,11 +17,15 @@ class CopyChecker final : public Observer {
   void check_reclaimed();
   // If recovery has just ended, compares the versions of the objects that nobody has written in this period.
   void step();
+  // After a power loss, a guest's write goes only to an object that some member's index names. Call it after each step.
+  void check_entries();
   // Names something that should go away by itself; empty if there is nothing. `emptied`: no VDI has data or snapshots.
   std::string find_garbage(bool emptied) const;
 
  private:
   void on_committed(const cluster::CommandBody& command) override;
+  void on_sent(const Host& from, const Packet& packet) override;
+  void on_stopped(const Host&, bool power) override { has_lost_power_ = has_lost_power_ || power; }
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   std::vector<Oid> named_objects();
   peer::ObjectReply ask(NodeId member, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length,
@@ -35,6 +39,9 @@ class CopyChecker final : public Observer {
   Context& context_;
   Cluster& cluster_;
   std::set<Oid> refused_;  // objects whose first write has failed at the index entry
+  std::map<Oid, std::uint64_t> written_in_;  // the generation of the last write of a guest
+  std::vector<Oid> unchecked_;  // whose first write in that generation has just been sent
+  bool has_lost_power_ = false;
   bool marked_ = false;
   std::uint64_t period_ = 0;  // log index of the one in which recovery ran last
 };

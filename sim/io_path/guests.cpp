@@ -55,6 +55,7 @@ void Guests::begin_burst() {
     reach_ += layout_.size() / context_.plan.objects.size();
   }
   gateway_ = context_.one_in(2) ? context_.pick(cluster_.hosts).id : 0;
+  if (context_.plan.outside && !cluster_.state().is_up(images.front().vdi()->owner)) gateway_ = cluster_.hosts.back().id;
 }
 
 void Guests::on_event(const std::string& kind, NodeId, NodeId) {
@@ -152,7 +153,12 @@ void Guests::send(Image& image, IoRequest&& request, bool zeros) {
 
 void Guests::write_to_each_object() {
   Image& image = *some_image([](const Image& each) { return !each.is_snapshot(); });
-  for (std::size_t count = std::min<std::size_t>(context_.plan.objects.size(), 3) << context_.below(3); count > 0; --count)
+  const std::size_t objects = context_.plan.many ? 1 : context_.plan.objects.size();
+  // A wrong hole shows only where data should be.
+  if (context_.one_in(3))
+    for (std::size_t i = 0; i < objects; ++i)
+      send(image, request_for(Kind::write, context_.plan.objects[i] * object_size, limits::chunk_size));
+  for (std::size_t count = objects << context_.below(3); count > 0; --count)
     send_some(image, Kind::write);
 }
 

@@ -20,7 +20,7 @@ Operator::Operator(Context& context, Cluster& cluster, Guests& guests)
 }
 
 void Operator::begin_episode() {
-  if (actions_.empty()) return;
+  if (actions_.empty() || awaits_snags_) return;
   left_ = context_.below(context_.plan.cancels || context_.plan.locks || context_.plan.holders ? 5 : 3);
   steps_ = 1 + context_.below(context_.one_in(2) ? 100 : 12);
   events_.fade();
@@ -39,8 +39,10 @@ void Operator::on_snag(const Packet& packet) {
 
 // The former owner may get the VDI back before it has seen it go.
 void Operator::on_committed(const cluster::CommandBody& command) {
-  if (!command.is<cluster::HandOver>() || !context_.plan.lags || context_.calm || context_.one_in(3)) return;
-  cluster_.host(former_owner_).lags_until = context_.now + context_.random.below(seconds(4));
+  if (!command.is<cluster::HandOver>() || context_.calm || context_.one_in(4)) return;
+  Host& former = cluster_.host(former_owner_);
+  if (former.stores() && !context_.plan.lags) return;
+  former.lags_until = context_.now + seconds(1) + context_.random.below(seconds(3));
   soon(&Operator::hand_over);
 }
 

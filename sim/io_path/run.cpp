@@ -20,6 +20,8 @@
 namespace sd::sim::io_path {
 namespace running {
 
+constexpr std::uint64_t enough_steps = 5000;  // for the episodes: several plans find more than one long run
+
 class Run {
  public:
   Run(std::uint64_t seed, const Words& words, TraceSink* sink) : context_(seed, words, sink) {
@@ -33,7 +35,8 @@ class Run {
     if (remember_hashes) context_.hash.remember();
     context_.trace("plan", [&] { return to_text(context_.plan); });
     prepare();
-    for (std::uint32_t i = 0; i < context_.plan.episodes && !context_.violation; ++i) run_episode();
+    for (std::uint32_t i = 0; i < context_.plan.episodes && context_.hash.steps() < enough_steps && !context_.violation; ++i)
+      run_episode();
     if (verify() && context_.plan.cleanup) clean_up();
     if (!context_.violation && context_.plan.checks && !context_.plan.damage) falsify();
     return report();
@@ -44,6 +47,7 @@ class Run {
   bool step() {
     if (const auto seed = Branching::on_step()) context_.random = Random(*seed);
     copies_.step();
+    copies_.check_entries();
     collectors_.step();
     faults_.step(false);
     operator_.step();
