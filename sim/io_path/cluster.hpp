@@ -35,7 +35,7 @@ class Observer {
   virtual void on_removed(Host&) {}                          // it has learned so, and must drop its clients
   virtual void on_stopped(const Host&, bool /*power*/) {}
   virtual void on_lost_drive(const Host&) {}
-  virtual void on_snag(const Packet&) {}  // one begins with it
+  virtual void on_snag(const Packet&) {}              // one begins with it
   virtual void on_handover(const Host& /*owner*/) {}  // likewise
 
  protected:

@@ -85,8 +85,10 @@ void CopyChecker::check_entries() {
       return reply.status == Status::not_found ||
              (reply.status == Status::ok && ObjectMap::entries_of(reply.payload, oid.vid()).front().owner == 0);
     };
-    if (state.find(oid.vid()) && written_in_[oid] == state.generation(oid.vid()) && std::ranges::all_of(cluster_.hosts, lacks_entry))
-      context_.fail("a guest writes to " + to_string(oid) + ", whose entry all members have lost", Violation::Class::durability);
+    if (state.find(oid.vid()) && written_in_[oid] == state.generation(oid.vid()) &&
+        std::ranges::all_of(cluster_.hosts, lacks_entry))
+      context_.fail("a guest writes to " + to_string(oid) + ", whose entry all members have lost",
+                    Violation::Class::durability);
   }
 }
 
@@ -158,7 +160,8 @@ Blocks CopyChecker::rows_with_data(Oid oid) {
   Blocks rows;
   for (std::size_t i = 0; members.size() == redundancy.size() && i < redundancy.data; ++i) {
     const std::uint32_t length = Guests::used_bytes / limits::block_size / redundancy.data * limits::block_size;
-    const Slice data = joined(ask(members[i], ObjectOp::read, oid, 0, length, redundancy.coded() ? i + 1 : 0).payload, context_.pool);
+    const Slice data =
+        joined(ask(members[i], ObjectOp::read, oid, 0, length, redundancy.coded() ? i + 1 : 0).payload, context_.pool);
     if (data.size() == length) rows |= blocks_touched(0, length) & ~blocks_of_zeros(0, data);
   }
   return rows;
@@ -176,7 +179,8 @@ void CopyChecker::check_reclaimed() {
     const Oid own = Oid::data(child.vid, oid.index());
     if (!child.hidden && child.redundancy(own) == vdi.redundancy(oid) && std::ranges::count(named, own) > 0 &&
         (rows_with_data(oid) & rows_with_data(own)).any())
-      context_.fail("the deleted " + to_string(oid) + " keeps a row that its only child has too", Violation::Class::leak);
+      context_.fail("the deleted " + to_string(oid) + " keeps a row that its only child has too",
+                    Violation::Class::leak);
   }
 }
 

@@ -38,9 +38,9 @@ class CopyChecker final : public Observer {
 
   Context& context_;
   Cluster& cluster_;
-  std::set<Oid> refused_;  // objects whose first write has failed at the index entry
+  std::set<Oid> refused_;                    // objects whose first write has failed at the index entry
   std::map<Oid, std::uint64_t> written_in_;  // the generation of the last write of a guest
-  std::vector<Oid> unchecked_;  // whose first write in that generation has just been sent
+  std::vector<Oid> unchecked_;               // whose first write in that generation has just been sent
   bool has_lost_power_ = false;
   bool marked_ = false;
   std::uint64_t period_ = 0;  // log index of the one in which recovery ran last

@@ -46,9 +46,16 @@ void Faults::on_event(const std::string& kind, NodeId at, NodeId other) {
 }
 
 void Faults::on_snag(const Packet& packet) {
-  if (faults_.empty() || aim_ || !context_.one_in(std::holds_alternative<peer::GatewayReply>(packet.message) ? 2 : 5)) return;
+  if (faults_.empty() || aim_ || !context_.one_in(std::holds_alternative<peer::GatewayReply>(packet.message) ? 2 : 5))
+    return;
   aim_ = {"a snag", context_.one_in(4) ? packet.to : packet.from};
   aim_->steps = context_.below(32);
+}
+
+// An object is new only once, and its entry stays volatile only for a moment.
+void Faults::on_entry(const Host& owner) {
+  if (!context_.plan.all_power || owner.stores() || context_.calm || aim_ || !context_.one_in(6)) return;
+  aim_ = {"an index entry", owner.id, 8 + context_.below(32), "loss of all power"};
 }
 
 void Faults::step(bool idle) {
@@ -64,7 +71,8 @@ void Faults::step(bool idle) {
 }
 
 void Faults::strike(const Aim& aim) {
-  const Fault& fault = context_.pick(faults_);
+  const Fault& fault =
+      aim.fault.empty() ? context_.pick(faults_) : *std::ranges::find(faults_, aim.fault, &Fault::name);
   Host& at = cluster_.host(aim.node);
   if (!at.alive()) return;
   const auto has_recovered = [&](NodeId id) {
@@ -224,10 +232,8 @@ void Faults::on_sent(const Host&, const Packet& packet) {
 // A copy that fails for lack of space stays incomplete, also in a clean epoch.
 void Faults::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
   const peer::ObjectRequest& request = arrival.request;
-  // An object is new only once, and its entry stays volatile only for a moment.
-  const bool is_entry = request.op == ObjectOp::write && !request.oid.is_data() && request.length > 0;
-  if (is_entry && context_.plan.outside && context_.plan.all_power && !context_.calm && left_ > 0 && !aim_ && context_.one_in(4))
-    aim_ = {"an index entry", at.id, 8 + context_.below(64)};
+  if (request.op == ObjectOp::write && !request.oid.is_data() && request.length > 0)
+    on_entry(cluster_.host(arrival.from));
   if (request.op != ObjectOp::pull && request.op != ObjectOp::collect && request.op != ObjectOp::remove) return;
   if (reply.status == Status::ok)
     interrupted_[at.id].erase(request.oid);

@@ -19,7 +19,7 @@ class Faults final : public Observer {
 
  private:
   struct Fault {
-    const char* name;
+    std::string name;
     bool hurts;                         // the node may miss writes
     std::function<bool(Host&)> strike;  // false: not possible now
   };
@@ -27,6 +27,7 @@ class Faults final : public Observer {
     std::string event;
     NodeId node = 0;
     std::uint32_t steps = 0;  // until it strikes
+    std::string fault{};      // empty: any
   };
 
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
@@ -34,6 +35,7 @@ class Faults final : public Observer {
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_committed(const cluster::CommandBody& command) override;
   void on_snag(const Packet& packet) override;
+  void on_entry(const Host& owner);
   void strike(const Aim& aim);
   Time duration();
   void hurt(const Host& at);

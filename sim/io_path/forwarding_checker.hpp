@@ -27,7 +27,8 @@ class ForwardingChecker final : public Observer {
     if (const auto* asked = std::get_if<peer::GatewayRequest>(&packet.message);
         asked && asked->of_client && asked->op <= peer::GatewayRequest::Op::zero) {
       const cluster::Vdi* vdi = from.state.disk(asked->vid, asked->created_index);
-      if (vdi && asked->offset + asked->length > vdi->size) context_.fail("a request beyond the end is forwarded: " + describe(packet));
+      if (vdi && asked->offset + asked->length > vdi->size)
+        context_.fail("a request beyond the end is forwarded: " + describe(packet));
     }
     const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
     if (request && is_change(*request) && request->origin != Origin{} && request->origin.gateway != from.id &&

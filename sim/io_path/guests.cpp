@@ -50,12 +50,16 @@ void Guests::begin_burst() {
   events_.fade();
   pace_ = 1u << context_.below(5);
   if (context_.one_in(3)) hot_ = context_.below(reach_);
-  if (reach_ < layout_.size()) {
-    changed_.fill(hot_ = reach_);
-    reach_ += layout_.size() / context_.plan.objects.size();
-  }
+  if (!context_.one_in(3)) begin_next_object();
   gateway_ = context_.one_in(2) ? context_.pick(cluster_.hosts).id : 0;
-  if (context_.plan.outside && !cluster_.state().is_up(images.front().vdi()->owner)) gateway_ = cluster_.hosts.back().id;
+  if (context_.plan.outside && !cluster_.state().is_up(images.front().vdi()->owner))
+    gateway_ = cluster_.hosts.back().id;
+}
+
+void Guests::begin_next_object() {
+  if (reach_ == layout_.size()) return;
+  changed_.fill(hot_ = reach_);
+  reach_ += layout_.size() / context_.plan.objects.size();
 }
 
 void Guests::on_event(const std::string& kind, NodeId, NodeId) {
@@ -64,7 +68,10 @@ void Guests::on_event(const std::string& kind, NodeId, NodeId) {
 
 // Each set of nodes, owner and lock should see requests.
 void Guests::on_committed(const cluster::CommandBody& command) {
-  if (command.is<cluster::Remove, cluster::Join, cluster::HandOver, cluster::SnapshotVdi, cluster::LockDisk, cluster::UnregisterHolder>()) left_ += context_.below(4);
+  if (command.is<cluster::HandOver>() && context_.one_in(2)) begin_next_object();
+  if (command.is<cluster::Remove, cluster::Join, cluster::HandOver, cluster::SnapshotVdi, cluster::LockDisk,
+                 cluster::UnregisterHolder>())
+    left_ += context_.below(4);
 }
 
 // Others change the place of a request that is held.
@@ -131,7 +138,8 @@ void Guests::send_some(Image& image, Kind kind) {
   request.fua = request.is_change() && plan.fua && context_.one_in(3);
   request.keep_allocated = kind == Kind::zero && plan.trims && context_.one_in(4);
   if (kind < Kind::flush) choose_range(request);
-  if (kind == Kind::read && plan.resizes && context_.one_in(4)) request = request_for(kind, plan.used_size(), block_size);
+  if (kind == Kind::read && plan.resizes && context_.one_in(4))
+    request = request_for(kind, plan.used_size(), block_size);
   if (kind > Kind::flush) {
     const std::uint64_t first = context_.pick(plan.objects);
     request.offset = first * object_size;
@@ -158,8 +166,7 @@ void Guests::write_to_each_object() {
   if (context_.one_in(3))
     for (std::size_t i = 0; i < objects; ++i)
       send(image, request_for(Kind::write, context_.plan.objects[i] * object_size, limits::chunk_size));
-  for (std::size_t count = objects << context_.below(3); count > 0; --count)
-    send_some(image, Kind::write);
+  for (std::size_t count = objects << context_.below(3); count > 0; --count) send_some(image, Kind::write);
 }
 
 void Guests::write_first_block() { send(images.front(), request_for(Kind::write, 0, block_size)); }

@@ -34,6 +34,7 @@ class Guests final : public Observer {
   void on_snag(const Packet& packet) override;
   void on_removed(Host& at) override { hang_up(at); }
   void on_stopped(const Host& at, bool power) override;
+  void begin_next_object();
   void choose_range(IoRequest& request);
   void send_some(Image& image, Kind kind);
   void send(Image& image, IoRequest&& request, bool zeros = false);
@@ -45,7 +46,7 @@ class Guests final : public Observer {
   const bool waits_ = !context_.plan.old_level && context_.one_in(2);
   std::uint32_t left_ = 0, pace_ = 1;     // requests of the burst, and steps between them
   std::size_t stuck_ = 0;                 // requests that wait for time to pass
-  std::size_t reach_ = 0;  // sectors of the layout that are in use
+  std::size_t reach_ = 0;                 // sectors of the layout that are in use
   std::size_t hot_ = 0;                   // in the layout
   std::array<std::size_t, 4> changed_{};  // likewise: where recent changes began
   NodeId gateway_ = 0;                    // of most requests of the burst; 0: none

@@ -84,7 +84,8 @@ void Image::submit(Host& at, IoRequest&& request, bool zeros) {
 void Image::take_lock(const Host& at, Pending& pending) {
   const cluster::DiskLock& lock = at.state.known(known_as_)->lock;
   std::uint64_t& believed = locks_[at.id];
-  if (const cluster::Registration* registration = at.state.holders_of(*at.state.known(known_as_)).registration(at.holder()))
+  if (const cluster::Registration* registration =
+          at.state.holders_of(*at.state.known(known_as_)).registration(at.holder()))
     believed = registration->id;
   else if (lock.held() && lock.node == at.id && lock.incarnation == at.incarnation)
     believed = lock.index;
@@ -120,7 +121,8 @@ void Image::on_done(const IoDone& done) {
   ++context_.report.operations;
   const Host& at = cluster_.host(pending.gateway);
   if (!at.serving && at.served_until < pending.began) context_.fail(text() + " without a lease");
-  if (pending.is_fenced && pending.request.kind <= Kind::zero) context_.fail(text() + " for a client that has lost its lock");
+  if (pending.is_fenced && pending.request.kind <= Kind::zero)
+    context_.fail(text() + " for a client that has lost its lock");
   cluster_.announce("end of " + name_of(pending.request), pending.gateway, pending.gateway);
   if (pending.request.is_change() && context_.now >= pending.began + seconds(1) && context_.one_in(2))
     slow_changes.emplace_back(pending.request.offset, pending.request.length);
@@ -149,7 +151,8 @@ bool Image::is_excused(const Pending& pending, Status status) const {
   if (status == Status::invalid) return pending.request.offset >= plan.used_size();
   if (status != Status::io_error) return false;
   const bool forgets_retries = plan.old_level && (plan.short_memory || plan.conversions || plan.deletions);
-  return context_.index_was_garbled || (plan.damage && plan.has_absences()) || (forgets_retries && pending.request.is_change()) ||
+  return context_.index_was_garbled || (plan.damage && plan.has_absences()) ||
+         (forgets_retries && pending.request.is_change()) ||
          (!pending.request.waits && context_.now >= context_.timeouts_from);
 }
 
@@ -187,7 +190,8 @@ void Image::end_check(const Slice& reply) {
   if (!found) return context_.fail("the reply to a check is malformed");
   if ((found->counts.damaged > 0 || found->counts.lost > 0) && !context_.plan.damage)
     context_.fail("a check counts damaged blocks where none is");
-  if (found->counts.misfits > 0 && !context_.copies_may_differ) context_.fail("a check finds copies or strips that do not fit each other");
+  if (found->counts.misfits > 0 && !context_.copies_may_differ)
+    context_.fail("a check finds copies or strips that do not fit each other");
 }
 
 // --- Clients that are gone

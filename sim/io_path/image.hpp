@@ -33,7 +33,8 @@ class Image {
   Time waiting_since() const { return pending_.empty() ? never : pending_.begin()->second.began; }
   const DeviceModel& model() const { return *model_; }
 
-  std::vector<std::pair<std::uint64_t, std::uint64_t>> slow_changes;  // their offsets and lengths; the caller takes them
+  std::vector<std::pair<std::uint64_t, std::uint64_t>>
+      slow_changes;  // their offsets and lengths; the caller takes them
 
  private:
   struct Pending {

@@ -40,7 +40,8 @@ void Lies::alter_read(NodeId replica, const peer::ObjectRequest& request, peer::
     context_.trace("fault", [] { return "an index page names another VDI"; });
     return set_first_word(reply.payload, request.vid ^ 1U << 20);
   }
-  if (context_.plan.misreads && !context_.calm && replica != damaged_node && context_.one_in(8)) reply.generation = 0;  // ignored
+  if (context_.plan.misreads && !context_.calm && replica != damaged_node && context_.one_in(8))
+    reply.generation = 0;  // ignored
   if (!misreads(replica)) return;
   context_.trace("fault", [] { return "a read fails, or returns an old copy"; });
   if (context_.one_in(4)) {

@@ -55,7 +55,9 @@ void Network::send(Packet&& packet, const std::string& kind, const std::function
 
 // As if the node had taken the receiver's address. That can only harm an earlier request which is on its way there.
 void Network::stray(const Packet& packet) {
-  const auto is_forwarded = [](const Packet& each) { return std::holds_alternative<peer::GatewayRequest>(each.message); };
+  const auto is_forwarded = [](const Packet& each) {
+    return std::holds_alternative<peer::GatewayRequest>(each.message);
+  };
   if (!is_forwarded(packet)) return;
   const auto earlier = std::ranges::find_if(packets_, [&](const Packet& each) {
     return is_forwarded(each) && each.from == packet.from && each.to != packet.to;
@@ -89,7 +91,7 @@ void Network::transmit(Packet&& packet, const std::string& kind) {
     packets_.emplace_back(packet).not_before = context_.one_in(3) ? 0 : context_.now + context_.some_time(seconds(10));
   if (strikes(plan.delays, 16)) packet.not_before = context_.now + context_.some_time(seconds(6));
   packets_.push_back(std::move(packet));
-  if (plan.repeats && !context_.calm) echo(packets_.back());
+  if (plan.repeats) echo(packets_.back());
 }
 
 // A repeated request does harm only if its object has changed since. So it comes with a later request of another kind.
@@ -101,10 +103,12 @@ void Network::echo(Packet packet) {
   for (const Packet& earlier : sent_) {
     const auto& old = std::get<peer::ObjectRequest>(earlier.message);
     const bool is_routine = is_change(old) && old.previous != Version{};
-    if (earlier.to == packet.to && old.oid == request->oid && old.generation == request->generation &&
-        old.op != request->op && context_.one_in(is_routine ? 32 : 6))
+    const unsigned odds = is_routine ? 32 : request->op == ObjectOp::collect ? 2 : 6;
+    if (!context_.calm && earlier.to == packet.to && old.oid == request->oid && old.generation == request->generation &&
+        old.op != request->op && context_.one_in(odds))
       packets_.emplace_back(earlier).not_before = context_.now + context_.below(2);
   }
+  if (is_change(*request) && request->previous != Version{} && !context_.one_in(2)) return;
   if (sent_.size() == remembered) sent_.pop_front();
   sent_.emplace_back(std::move(packet)).not_before = context_.now;
 }

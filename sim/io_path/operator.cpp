@@ -33,8 +33,9 @@ void Operator::on_event(const std::string& kind, NodeId, NodeId) {
 // Only another owner has to look up a retry whose reply was lost.
 void Operator::on_snag(const Packet& packet) {
   if (actions_.empty()) return;
-  due_.push_back(std::holds_alternative<peer::GatewayReply>(packet.message) ? &Operator::hand_over : context_.pick(actions_));
-  for (std::uint32_t count = context_.below(4); count > 0; --count) soon(context_.pick(actions_));
+  due_.push_back(std::holds_alternative<peer::GatewayReply>(packet.message) ? &Operator::hand_over
+                                                                            : context_.pick(actions_));
+  for (std::uint32_t count = 1 + context_.below(3); count > 0; --count) soon(context_.pick(actions_));
 }
 
 // The former owner may get the VDI back before it has seen it go.

@@ -40,7 +40,8 @@ class Operator final : public Observer {
   std::vector<Action> actions_;
   std::uint32_t left_ = 0;   // actions of this episode
   std::uint32_t steps_ = 0;  // until the next one; 0: it waits for an event
-  const bool awaits_snags_ = (context_.plan.snags || context_.plan.retries) && context_.one_in(2);  // and does nothing else
+  const bool awaits_snags_ =
+      (context_.plan.snags || context_.plan.retries) && context_.one_in(2);  // and does nothing else
   std::vector<Action> due_;
   NodeId former_owner_ = 0;  // that began the last handover
   Rarity events_;

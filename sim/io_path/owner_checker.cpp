@@ -27,7 +27,8 @@ void OwnerChecker::note_first_change(const IoRequest& request) {
 void OwnerChecker::on_answered(const Host& at, const IoDone& done) {
   if (const auto held = exclusive_.extract(done.ticket); held && done.status == Status::ok)
     check_lock(held.mapped().first, held.mapped().second);
-  if (const auto write = client_writes_.extract(done.ticket); write && done.status == Status::ok) check_acknowledged(write.mapped());
+  if (const auto write = client_writes_.extract(done.ticket); write && done.status == Status::ok)
+    check_acknowledged(write.mapped());
   const auto read = client_reads_.extract(done.ticket);
   if (!read || done.status != Status::ok) return;
   const auto [gateway, vid, known_as, offset, length] = read.mapped();
@@ -116,7 +117,8 @@ void OwnerChecker::check_acknowledged(Origin origin) {
 void OwnerChecker::on_proposed(const cluster::State& state, const cluster::CommandBody& command) {
   const auto* move = command.get_if<cluster::MoveOn>();
   if (!move) return;
-  for (std::uint64_t object = move->from; object < std::min<std::uint64_t>(move->to, context_.plan.objects.size()); ++object)
+  for (std::uint64_t object = move->from; object < std::min<std::uint64_t>(move->to, context_.plan.objects.size());
+       ++object)
     for (const auto& [version, write] : writes_[Oid::data(move->disk.vid, static_cast<std::uint32_t>(object))])
       if (write.origin != Origin{} && is_open(write) && version.log_index() == state.generation(move->disk.vid))
         context_.fail("an object moves while the write " + describe(version) + " to it is in flight");
@@ -143,13 +145,14 @@ void OwnerChecker::check_entry(const Host& from, const cluster::Vdi& vdi, const 
   const Redundancy redundancy = vdi.redundancy(oid);
   // The owner may have decided in an earlier generation.
   const auto first = first_change_.find(oid.index());
-  if (!redundancy.coded() || first == first_change_.end() || first->second < request.generation || !writes_[oid].empty() ||
-      ObjectMap::entries_of(request.payload, vdi.vid).front().owner != vdi.vid)
+  if (!redundancy.coded() || first == first_change_.end() || first->second < request.generation ||
+      !writes_[oid].empty() || ObjectMap::entries_of(request.payload, vdi.vid).front().owner != vdi.vid)
     return;
   for (const auto& period : from.placement.of(vdi.pool).history(from.state, oid))
     for (const NodeId id : period.acting(oid, redundancy.size()))
       if (!from.state.is_up(id))
-        context_.fail("the index names " + to_string(oid) + " before anything outranks what node" + std::to_string(id) + " may hold");
+        context_.fail("the index names " + to_string(oid) + " before anything outranks what node" + std::to_string(id) +
+                      " may hold");
 }
 
 void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRequest& request) {
@@ -164,7 +167,8 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
   if (write.ranges.try_emplace(request.strip, range).first->second != range || write.origin != request.origin)
     fail("two writes have one version");
   const cluster::Vdi* vdi = from.state.find(request.vid);
-  if (is_new && vdi && !request.oid.is_data() && request.length == limits::index_entry_size) check_entry(from, *vdi, request);
+  if (is_new && vdi && !request.oid.is_data() && request.length == limits::index_entry_size)
+    check_entry(from, *vdi, request);
   if (!is_new || request.origin == Origin{} || !vdi) return;
   write.oid = request.oid;
   write.version = request.version;
@@ -175,7 +179,8 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
       vdi->parent == 0 && vdi->created_index < request.generation &&
       first_change_[request.oid.index()] >= request.generation && !cluster::is_clean(from.state, *vdi))
     fail("an object begins during recovery, and its replicas were not asked for an earlier one");
-  if (vdi->successor != 0 && request.oid.is_data() && request.oid.index() < vdi->moved) fail("a guest writes to an object that has moved");
+  if (vdi->successor != 0 && request.oid.is_data() && request.oid.index() < vdi->moved)
+    fail("a guest writes to an object that has moved");
   if (vdi->sealed && !vdi->unflushed) fail("a guest writes to a sealed snapshot");
   if (request.op != ObjectOp::write || request.generation != cluster_.state().generation(request.vid)) return;
   if (context_.plan.level < retries_level && context_.plan.discards_records()) return;

@@ -72,7 +72,7 @@ class OwnerChecker final : public Observer {
   std::map<std::uint64_t, std::pair<Vid, std::uint64_t>> exclusive_;  // by ticket: the VDI and its lock
   EarlyData early_;
   std::map<Oid, std::map<NodeId, Version>> reached_;  // the newest that each replica has ever reported
-  std::map<std::uint64_t, Origin> client_writes_;  // by ticket
+  std::map<std::uint64_t, Origin> client_writes_;     // by ticket
 };
 
 }  // namespace sd::sim::io_path

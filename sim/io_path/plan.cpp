@@ -79,12 +79,13 @@ constexpr Switch switches[] = {
 
 // An old level lacks these features. Jobs cannot finish on a block without a good copy.
 constexpr std::pair<std::string_view, std::string_view> conflicts[] = {
-    {"old_level", "tight"},     {"old_level", "flattens"},   {"old_level", "handovers"},     {"old_level", "cancels"},
-    {"old_level", "sidelines"}, {"old_level", "min_copies"}, {"old_level", "long_absences"}, {"old_level", "cleanup"},
-    {"damage", "single"},       {"damage", "conversions"},   {"damage", "cancels"},          {"damage", "flattens"},
-    {"damage", "deletions"},    {"damage", "cleanup"},       {"single", "lost_drives"},
- {"old_level", "resizes"}, {"damage", "resizes"}, {"old_level", "holders"}, {"locks", "holders"}, {"single", "misreads"}, {"damage", "misreads"},
- {"full", "misreads"}, {"tight", "misreads"}, {"damage", "bad_index"}, {"old_level", "no_recovery"}};
+    {"old_level", "tight"},      {"old_level", "flattens"},   {"old_level", "handovers"},     {"old_level", "cancels"},
+    {"old_level", "sidelines"},  {"old_level", "min_copies"}, {"old_level", "long_absences"}, {"old_level", "cleanup"},
+    {"damage", "single"},        {"damage", "conversions"},   {"damage", "cancels"},          {"damage", "flattens"},
+    {"damage", "deletions"},     {"damage", "cleanup"},       {"single", "lost_drives"},      {"old_level", "resizes"},
+    {"damage", "resizes"},       {"old_level", "holders"},    {"locks", "holders"},           {"single", "misreads"},
+    {"damage", "misreads"},      {"full", "misreads"},        {"tight", "misreads"},          {"damage", "bad_index"},
+    {"old_level", "no_recovery"}};
 
 // Switches that belong to one mechanism. Drawn one by one, they would seldom meet. Those with a plus are always on.
 constexpr std::string_view themes[] = {
@@ -182,7 +183,7 @@ Plan draw_plan(Random& random, const Words& words) {
   plan.redundancy = draw_redundancy(random, plan.coded, plan.single, UINT32_MAX);
   plan.members = std::max(3U, plan.redundancy.size() + std::max(below(3), plan.drains ? 1U : 0U));
   plan.gateways = plan.outside ? 1 : below(2);
-  plan.objects.resize(plan.many ? 4 + below(6) : std::max(1U, below(4)));
+  plan.objects.resize(plan.many ? 5 + below(6) : std::max(1U, below(4)));
   std::iota(plan.objects.begin(), plan.objects.end(), 0U);
   if (plan.far) plan.objects.push_back(1024);
   plan.episodes = 4 + below(10);

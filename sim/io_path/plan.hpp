@@ -21,25 +21,25 @@ struct Plan {
   bool drives = false;        // each member has several, and objects move between them
   bool old_level = false;     // below ranges_level
   bool small_limits = false;  // of the owners' tables, windows and memory
-  bool outside = false;  // the owner is mostly a node without a share of the data
+  bool outside = false;       // the owner is mostly a node without a share of the data
   bool short_memory = false;  // replicas remember few writes
   // Requests besides reads and writes.
   bool flushes = false, fua = false, trims = false, maps = false, checks = false;
   bool whole_trims = false;  // of pieces and objects
   bool ends = false;         // guests use the ends of objects too, whose files are large then
   bool far = false;          // ... and the second page of the index
-  bool many = false;  // objects, of which each episode uses a new one
+  bool many = false;         // objects, which guests begin to use one after another
   // The operator's work.
   bool snapshots = false, clones = false, flattens = false, conversions = false, handovers = false, locks = false;
   bool deletions = false;  // of snapshots and clones
   bool cancels = false;    // of conversions
-  bool resizes = false;  // of a part at the end of the VDI, which guests only read
-  bool holders = false;  // nodes are registered for a shared lock
+  bool resizes = false;    // of a part at the end of the VDI, which guests only read
+  bool holders = false;    // nodes are registered for a shared lock
   bool cleanup = false;    // in the end all is deleted or trimmed, and its space must return
   // Single messages.
   bool reorders = false, losses = false, repeats = false, delays = false, jams = false;
-  bool retries = false;  // gateways miss replies for seconds, while VDIs change their owners
-  bool snags = false;  // see snags.hpp
+  bool retries = false;                      // gateways miss replies for seconds, while VDIs change their owners
+  bool snags = false;                        // see snags.hpp
   bool misreads = false, bad_index = false;  // see lies.hpp
   // Nodes.
   bool kills = false, power = false, all_power = false, cuts = false, leases = false, hangups = false;
@@ -49,7 +49,7 @@ struct Plan {
   bool tight = false;          // a member has space for writes, and none for copies
   bool expels = false;         // the share of a member that is down goes to others
   bool long_absences = false;  // beyond the timeout of peering
-  bool no_recovery = false;  // it is switched off until the faults and the requests have ended
+  bool no_recovery = false;    // it is switched off until the faults and the requests have ended
   bool strict = false;         // no more members are in trouble than an object can spare, unless all lose power
 
   Level level = newest_level;

@@ -35,7 +35,8 @@ class Run {
     if (remember_hashes) context_.hash.remember();
     context_.trace("plan", [&] { return to_text(context_.plan); });
     prepare();
-    for (std::uint32_t i = 0; i < context_.plan.episodes && context_.hash.steps() < enough_steps && !context_.violation; ++i)
+    for (std::uint32_t i = 0; i < context_.plan.episodes && context_.hash.steps() < enough_steps && !context_.violation;
+         ++i)
       run_episode();
     if (verify() && context_.plan.cleanup) clean_up();
     if (!context_.violation && context_.plan.checks && !context_.plan.damage) falsify();
@@ -96,7 +97,8 @@ class Run {
   // Requests do not depend on recovery.
   bool resume_recovery() {
     if (!cluster_.state().recovery_off) return true;
-    return await([&] { return guests_.waiting() > 0 ? "a guest waits for recovery" : ""; }) && cluster_.commit(cluster::SwitchRecovery{true});
+    return await([&] { return guests_.waiting() > 0 ? "a guest waits for recovery" : ""; }) &&
+           cluster_.commit(cluster::SwitchRecovery{true});
   }
 
   bool finish() {
@@ -181,7 +183,8 @@ class Run {
   // Recovery has only one write to bring to the member. Lost data and expelled members need more work.
   bool restart_idle_member() {
     const Plan& plan = context_.plan;
-    const bool is_plain = plan.level >= listing_level && !plan.expels && !plan.single && !plan.damage && !plan.lost_drives && !plan.bad_index;
+    const bool is_plain = plan.level >= listing_level && !plan.expels && !plan.single && !plan.damage &&
+                          !plan.lost_drives && !plan.bad_index;
     if (!is_plain || plan.objects.size() < 2 || !cluster_.state().hidden().empty() || !context_.one_in(3)) return true;
     Host& at = *cluster_.some_host(&Host::stores);
     work_.expect_idle_objects(true);

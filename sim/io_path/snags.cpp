@@ -19,15 +19,16 @@ bool Snags::strikes(const std::string& kind) {
 }
 
 // Some outlast the longest timeouts of a handover and a conversion.
-Time Snags::some_end() { 
+Time Snags::some_end() {
   const Time least = seconds(context_.one_in(context_.plan.handovers ? 3 : 8) ? 20 : 2);
   return context_.now + least + context_.random.below(seconds(6));
 }
 
 Snags::Verdict Snags::judge_request(const Packet& packet, const peer::ObjectRequest& request, const std::string& kind) {
-  if (request.asker != peer::Asker::owner || (!is_change(request) && request.op != ObjectOp::read)) return {};
+  const bool has_data = (is_change(request) || request.op == ObjectOp::read) && request.length > 0;
+  if (request.asker != peer::Asker::owner || (!has_data && request.op != ObjectOp::in_flight)) return {};
   const Place place{request.op, request.oid, request.offset, request.length};
-  const bool begins = request.length > 0 && strikes(kind);
+  const bool begins = strikes(kind);
   if (begins) {
     place_ = place;
     replica_ = is_change(request) && context_.one_in(2) ? packet.to : 0;

@@ -17,7 +17,8 @@ void WorkChecker::after_tick() {
 
 void WorkChecker::on_submitted(const Host&, std::uint64_t, const IoRequest& request) {
   page_reads_.clear();
-  for (std::uint64_t at = request.offset; request.kind == IoRequest::Kind::zero && at < request.offset + request.length; at = (at / limits::object_size + 1) * limits::object_size)
+  for (std::uint64_t at = request.offset; request.kind == IoRequest::Kind::zero && at < request.offset + request.length;
+       at = (at / limits::object_size + 1) * limits::object_size)
     trimmed_.insert(at / limits::object_size);
 }
 
@@ -32,7 +33,7 @@ void WorkChecker::check_request(const Host& from, const Packet& packet, const pe
   const cluster::Vdi* vdi = from.state.find(request.vid);
   if (request.asker != peer::Asker::owner || !vdi) return;
   if (idle_objects_ && request.op == ObjectOp::query && request.oid.is_data() && request.oid.index() != 0 &&
- !cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
+      !cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
     fail("a restart makes the owner peer an unchanged object: " + describe(packet));
   const std::uint64_t most_page_reads = 40 + vdi->objects();  // an audit tries each object once
   if (request.op == ObjectOp::read && !request.oid.is_data() &&

@@ -35,12 +35,12 @@ class WorkChecker final : public Observer {
   Cluster& cluster_;
   bool idle_objects_ = false;
   std::map<std::pair<std::uint64_t, Vid>, std::vector<ObjectRange>> scanned_;  // by period
-  std::map<std::pair<Oid, std::uint32_t>, unsigned> page_reads_;  // since the last tick or request
-  std::map<NodeId, Time> handovers_;                              // when each node began its last one
-  std::set<std::pair<NodeId, std::uint64_t>> adoptions_;          // by sender and id
-  std::set<Vid> reserves_;  // to whose owners a replica has confirmed one
+  std::map<std::pair<Oid, std::uint32_t>, unsigned> page_reads_;               // since the last tick or request
+  std::map<NodeId, Time> handovers_;                                           // when each node began its last one
+  std::set<std::pair<NodeId, std::uint64_t>> adoptions_;                       // by sender and id
+  std::set<Vid> reserves_;           // to whose owners a replica has confirmed one
   std::set<std::uint64_t> trimmed_;  // objects: a guest's trim may use the reserve too
-  std::set<Vid> reported_;                                        // to some node, as having a lost copy
+  std::set<Vid> reported_;           // to some node, as having a lost copy
   std::map<Epoch, Time> epochs_began_;
 };
 
