@@ -28,7 +28,8 @@ Snags::Verdict Snags::judge_request(const Packet& packet, const peer::ObjectRequ
   const bool has_data = (is_change(request) || request.op == ObjectOp::read) && request.length > 0;
   if (request.asker != peer::Asker::owner || (!has_data && request.op != ObjectOp::in_flight)) return {};
   const Place place{request.op, request.oid, request.offset, request.length};
-  const bool begins = strikes(kind);
+  // The last question before an object is removed is too rare to wait for a plan with snags.
+  const bool begins = has_data ? strikes(kind) : !context_.calm && context_.now >= place_until_ && context_.one_in(2);
   if (begins) {
     place_ = place;
     replica_ = is_change(request) && context_.one_in(2) ? packet.to : 0;

@@ -4,8 +4,13 @@
 
 namespace sd::sim::io_path {
 
+bool WorkChecker::has_removals() const {
+  return std::ranges::any_of(cluster_.hosts, [](const Host& at) { return at.alive() && at.gateway->has_trimmed(); });
+}
+
 void WorkChecker::after_tick() {
   constexpr Time longest_handover = seconds(10 + 8 + 1);  // to prepare, to drain, and until the next ticks
+  expect_idle_objects(idle_objects_);
   page_reads_.clear();
   for (const auto& [id, began] : handovers_) {
     const Host& at = cluster_.host(id);

@@ -1,7 +1,8 @@
 // Checks the order and the amount of background work. Mistakes there cost time or space, and no read shows them.
 // - The first scan of a range that has lost replicas is limited to the most endangered objects, unless its history is
 //   too long: then it is recovered in full.
-// - The restart of a member makes recovery peer none of the objects that nobody uses meanwhile.
+// - The restart of a member makes recovery peer none of the objects that nobody uses meanwhile, unless
+//   empty objects are being removed.
 // - An owner pauses before it reads an unusable index page again.
 // - A handover releases its VDI or ends within its timeouts.
 // - Below ranges_level, an unused VDI goes to the node that the ring names, unless that takes seconds.
@@ -17,7 +18,7 @@ class WorkChecker final : public Observer {
 
   void after_tick();
   // While this is set, guests use only the first object, and the only fault is a restart.
-  void expect_idle_objects(bool idle) { idle_objects_ = idle; }
+  void expect_idle_objects(bool idle) { idle_objects_ = idle && !has_removals(); }
 
  private:
   void on_sent(const Host& from, const Packet& packet) override;
@@ -26,6 +27,7 @@ class WorkChecker final : public Observer {
   void on_handover(const Host& owner) override { handovers_[owner.id] = context_.now; }
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
   void on_committed(const cluster::CommandBody& command) override;
+  [[nodiscard]] bool has_removals() const;
   void check_scan(const Host& leader, const peer::ScanRequest& scan);
   void check_adoption(const Host& from, const peer::GatewayRequest& request);
   void check_request(const Host& from, const Packet& packet, const peer::ObjectRequest& request);
