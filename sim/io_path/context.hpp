@@ -54,7 +54,7 @@ struct Context {
   Time now = seconds(1);
   Time timeouts_from = never;      // a fault has then lasted almost as long as a volume waits
   bool index_was_garbled = false;  // since the cluster was last at rest: see lies.hpp
-  bool copies_may_differ = false;  // likewise
+  bool copies_may_differ = false;  // from the falsified write on
   bool calm = true;                // no new fault begins
   std::multimap<Time, std::function<void()>> timers;
   TraceHash hash;

@@ -121,9 +121,9 @@ void Host::tick(bool leads) {
   member.tick(context.now, !context.calm);
   recover(leads);
   gateway->drive_scans(context.now, fx);
-  if (serving) gateway->tidy(context.now, options.budget, fx);
+  if (serving && !state.recovery_off) gateway->tidy(context.now, options.budget, fx);
   gateway->end_idle_volumes(context.now, [](Vid) { return false; }, fx);
-  collector->tick(context.now, serving && !state.member(id)->sidelined, chores);
+  collector->tick(context.now, serving && !state.recovery_off && !state.member(id)->sidelined, chores);
   if (in_cluster()) do_chores();
 }
 

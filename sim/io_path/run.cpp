@@ -94,10 +94,11 @@ class Run {
     return cluster_.state().converting().empty() ? "" : "a conversion has not ended";
   }
 
-  // Requests do not depend on recovery.
+  // Requests do not depend on recovery, except for writes below the minimum: the copies that lacked space stay missing.
   bool resume_recovery() {
     if (!cluster_.state().recovery_off) return true;
-    return await([&] { return guests_.waiting() > 0 ? "a guest waits for recovery" : ""; }) &&
+    const bool may_wait = context_.plan.min_copies && (context_.plan.full || context_.plan.tight);
+    return await([&] { return guests_.waiting() > 0 && !may_wait ? "a guest waits for recovery" : ""; }) &&
            cluster_.commit(cluster::SwitchRecovery{true});
   }
 
