@@ -152,10 +152,16 @@ void CopyUps::start_some() {
 }
 
 void CopyUps::start(std::uint32_t index, Copy& copy) {
+  // An earlier attempt has given out versions, and the owner's table may have dropped its object since.
+  const bool is_repeated = copy.generation == context_.generation;
+  const auto clear = [&] {
+    const Oid oid = Oid::data(context_.vid, index);
+    is_repeated ? objects_.forget_named(oid) : objects_.forget(oid);
+    host_.clear(index);
+  };
   if (copy.stage == Stage::spoilt) {
     copy.stage = Stage::cleaning;
-    objects_.forget(Oid::data(context_.vid, index));
-    host_.clear(index);
+    clear();
     return;
   }
   if (is_deep(context_, copy.made) && copy.wanted != 0 && !copy.for_trim) copy.wanted = copy.made.missing & ~copy.zeros;
@@ -174,8 +180,7 @@ void CopyUps::start(std::uint32_t index, Copy& copy) {
   }
   copy.own.reset();
   copy.stage = Stage::clearing;
-  objects_.forget(Oid::data(context_.vid, index));
-  host_.clear(index);
+  clear();
 }
 
 // A new generation has spoilt the copy. On a slow path the copy itself may be why a member fell silent, and it would
