@@ -184,6 +184,14 @@ void CopyChecker::check_reclaimed() {
   }
 }
 
+bool CopyChecker::has_orphans() {
+  const std::vector<Oid> named = named_objects();
+  const auto is_orphan = [&](Oid oid) { return oid.is_data() && std::ranges::count(named, oid) == 0; };
+  return std::ranges::any_of(cluster_.hosts, [&](const Host& at) {
+    return at.alive() && std::ranges::any_of(at.member.store().objects(), is_orphan);
+  });
+}
+
 std::string CopyChecker::find_garbage(bool emptied) const {
   const cluster::State& state = cluster_.state();
   for (const auto& [vid, vdi] : state.vdis)

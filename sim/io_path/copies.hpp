@@ -19,6 +19,7 @@ class CopyChecker final : public Observer {
   void step();
   // After a power loss, a guest's write goes only to an object that some member's index names. Call it after each step.
   void check_entries();
+  bool has_orphans();  // data objects that no index names
   // Names something that should go away by itself; empty if there is nothing. `emptied`: no VDI has data or snapshots.
   std::string find_garbage(bool emptied) const;
 

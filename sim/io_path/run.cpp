@@ -94,11 +94,17 @@ class Run {
     return cluster_.state().converting().empty() ? "" : "a conversion has not ended";
   }
 
-  // Requests do not depend on recovery, except for writes below the minimum: the copies that lacked space stay missing.
+  // Requests do not depend on recovery, with two exceptions. Copies that lacked space stay missing, so writes can stay
+  // below the minimum. And only a collector frees the room that the pending strips of an orphan take.
   bool resume_recovery() {
     if (!cluster_.state().recovery_off) return true;
-    const bool may_wait = context_.plan.min_copies && (context_.plan.full || context_.plan.tight);
-    return await([&] { return guests_.waiting() > 0 && !may_wait ? "a guest waits for recovery" : ""; }) &&
+    const Plan& plan = context_.plan;
+    const Time overdue = context_.now + seconds(60);
+    const auto may_wait = [&] {
+      return (plan.min_copies && (plan.full || plan.tight)) ||
+             (plan.small_limits && context_.now >= overdue && copies_.has_orphans());
+    };
+    return await([&] { return guests_.waiting() > 0 && !may_wait() ? "a guest waits for recovery" : ""; }) &&
            cluster_.commit(cluster::SwitchRecovery{true});
   }
 

@@ -40,8 +40,9 @@ void WorkChecker::check_request(const Host& from, const Packet& packet, const pe
   if (idle_objects_ && request.op == ObjectOp::query && request.oid.is_data() && request.oid.index() != 0 &&
       !cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
     fail("a restart makes the owner peer an unchanged object: " + describe(packet));
-  const std::uint64_t most_page_reads = 40 + vdi->objects();  // an audit tries each object once
-  if (request.op == ObjectOp::read && !request.oid.is_data() &&
+  // An audit tries each object once. A child that cannot copy a piece tries each of its blocks.
+  const std::uint64_t most_page_reads = 40 + vdi->objects();
+  if (request.op == ObjectOp::read && !request.oid.is_data() && vdi->frozen == 0 &&
       ++page_reads_[{request.oid, request.offset}] > most_page_reads)
     fail("an index page is read again and again without a pause: " + describe(packet));
   const bool is_move = request.op == ObjectOp::write && request.trims && request.oid.is_data() && !vdi->hidden &&

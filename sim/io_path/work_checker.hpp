@@ -3,7 +3,7 @@
 //   too long: then it is recovered in full.
 // - The restart of a member makes recovery peer none of the objects that nobody uses meanwhile, unless
 //   empty objects are being removed.
-// - An owner pauses before it reads an unusable index page again.
+// - An owner pauses before it reads an unusable index page of a VDI again.
 // - A handover releases its VDI or ends within its timeouts.
 // - Below ranges_level, an unused VDI goes to the node that the ring names, unless that takes seconds.
 // - Blocks of a deleted snapshot move only to its only child, and use a replica's reserve only after asking for it.
