@@ -113,7 +113,7 @@ void Image::on_done(const IoDone& done) {
   const auto text = [&] { return text_of(pending) + " ends with " + std::string(to_string(done.status)); };
   context_.trace("guest", text);
   if (done.status != Status::ok) {
-    context_.report.errors += done.status != Status::locked;
+    context_.report.errors += done.status != Status::locked && !context_.index_was_garbled;
     model_->unknown(pending.op);
     if (!is_excused(pending, done.status)) context_.fail(text() + " without a cause (" + cluster_.last_notice() + ")");
     return;
