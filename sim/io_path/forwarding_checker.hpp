@@ -1,6 +1,7 @@
 // An owner applies a forwarded change only if a request for it was still valid when it arrived. A request is outdated
 // if it was sent to an earlier owner or under an earlier lock, or if its node has been removed: its client may be gone,
-// and others may have written since. And a gateway forwards no read or write that it knows to be beyond the end of its VDI.
+// and others may have written since. And a gateway forwards no read or write that it knows to be beyond the end of its
+// VDI.
 #pragma once
 #include "sim/io_path/cluster.hpp"
 

@@ -1,6 +1,6 @@
 // The messages between nodes. Each reaches the process that it was sent to, or nobody. It may be overtaken, delayed for
-// seconds, lost or repeated, and a repeated request may reach another node. A run picks a few kinds of message to which that happens often. In a jam, all messages of
-// one kind to one node are held or lost for a while.
+// seconds, lost or repeated, and a repeated request may reach another node. A run picks a few kinds of message to which
+// that happens often. In a jam, all messages of one kind to one node are held or lost for a while.
 #pragma once
 #include <deque>
 #include <set>

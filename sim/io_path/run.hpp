@@ -7,7 +7,8 @@
 // - Background work keeps its order and its bounds (work_checker.hpp).
 // - Without faults all requests, jobs and recovery end. Copies are then equal, and garbage goes away (copies.hpp).
 //
-// Not simulated: keepers, data in the part of a VDI that is resized, shards, pools, groups, the scrub, and losses beyond the redundancy.
+// Not simulated: keepers, data in the part of a VDI that is resized, shards, pools, groups, the scrub, and losses
+// beyond the redundancy.
 #pragma once
 
 #include "sim/io_path/plan.hpp"
