@@ -68,6 +68,30 @@ void CopyChecker::step() {
   for (const Oid oid : named_objects()) compare_versions(oid, false);
 }
 
+void CopyChecker::on_sent(const Host&, const Packet& packet) {
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  if (has_lost_power_ && request && request->op == ObjectOp::write && request->origin != Origin{} &&
+      std::exchange(written_in_[request->oid], request->generation) != request->generation)
+    unchecked_.push_back(request->oid);
+}
+
+void CopyChecker::check_entries() {
+  constexpr std::uint32_t size = limits::index_entry_size;
+  const cluster::State& state = cluster_.state();
+  for (const Oid oid : std::exchange(unchecked_, {})) {
+    const auto lacks_entry = [&](const Host& at) {
+      if (!at.alive() || !state.is_up(at.id, at.incarnation) || at.member.store().missing_since()) return false;
+      const auto reply = ask(at.id, ObjectOp::read, Oid::index_object(oid.vid(), 0), oid.index() * size, size);
+      return reply.status == Status::not_found ||
+             (reply.status == Status::ok && ObjectMap::entries_of(reply.payload, oid.vid()).front().owner == 0);
+    };
+    if (state.find(oid.vid()) && written_in_[oid] == state.generation(oid.vid()) &&
+        std::ranges::all_of(cluster_.hosts, lacks_entry))
+      context_.fail("a guest writes to " + to_string(oid) + ", whose entry all members have lost",
+                    Violation::Class::durability);
+  }
+}
+
 void CopyChecker::compare_all(bool with_data) {
   for (const Oid oid : named_objects()) {
     const Redundancy redundancy = cluster_.state().find(oid.vid())->redundancy(oid);
@@ -127,6 +151,45 @@ void CopyChecker::compare_data(Oid oid, Redundancy redundancy, const std::vector
   for (std::size_t i = 0; i < expected.size(); ++i)
     if (stored[redundancy.data + i].text() != expected[i].text())
       fail(oid, redundancy.coded() ? "has a parity that does not fit its data" : "has copies that differ");
+}
+
+// The row of a copy is a block.
+Blocks CopyChecker::rows_with_data(Oid oid) {
+  const Redundancy redundancy = cluster_.state().find(oid.vid())->redundancy(oid);
+  const std::vector<NodeId> members = compare_versions(oid, true);
+  Blocks rows;
+  for (std::size_t i = 0; members.size() == redundancy.size() && i < redundancy.data; ++i) {
+    const std::uint32_t length = Guests::used_bytes / limits::block_size / redundancy.data * limits::block_size;
+    const Slice data =
+        joined(ask(members[i], ObjectOp::read, oid, 0, length, redundancy.coded() ? i + 1 : 0).payload, context_.pool);
+    if (data.size() == length) rows |= blocks_touched(0, length) & ~blocks_of_zeros(0, data);
+  }
+  return rows;
+}
+
+void CopyChecker::check_reclaimed() {
+  const cluster::State& state = cluster_.state();
+  if (state.level < newest_level || state.hidden().empty()) return;
+  const std::vector<Oid> named = named_objects();
+  for (const Oid oid : named) {
+    const cluster::Vdi& vdi = *state.find(oid.vid());
+    const std::vector<Vid> children = state.children(vdi.vid);
+    if (!oid.is_data() || !vdi.hidden || children.size() != 1) continue;
+    const cluster::Vdi& child = *state.find(children.front());
+    const Oid own = Oid::data(child.vid, oid.index());
+    if (!child.hidden && child.redundancy(own) == vdi.redundancy(oid) && std::ranges::count(named, own) > 0 &&
+        (rows_with_data(oid) & rows_with_data(own)).any())
+      context_.fail("the deleted " + to_string(oid) + " keeps a row that its only child has too",
+                    Violation::Class::leak);
+  }
+}
+
+bool CopyChecker::has_orphans() {
+  const std::vector<Oid> named = named_objects();
+  const auto is_orphan = [&](Oid oid) { return oid.is_data() && std::ranges::count(named, oid) == 0; };
+  return std::ranges::any_of(cluster_.hosts, [&](const Host& at) {
+    return at.alive() && std::ranges::any_of(at.member.store().objects(), is_orphan);
+  });
 }
 
 std::string CopyChecker::find_garbage(bool emptied) const {

@@ -13,7 +13,7 @@ Faults::Faults(Context& context, Cluster& cluster, Guests& guests)
   };
   add(plan.kills, "kill", true, [this](Host& at) { return stop(at, false); });
   add(plan.power, "power loss", true, [this](Host& at) { return stop(at, true); });
-  add(plan.all_power, "loss of all power", false, [this](Host&) { return lose_all_power(), true; });
+  add(plan.all_power, "loss of all power", false, [this](Host&) { return lose_much_power(); });
   add(plan.cuts, "cut", true, [this](Host& at) { return cut(at); });
   add(plan.leases, "late lease", false, [this](Host& at) { return end_lease(at); });
   add(plan.hangups, "hangup", false, [this](Host& at) { return hang_up(at); });
@@ -45,6 +45,19 @@ void Faults::on_event(const std::string& kind, NodeId at, NodeId other) {
   if (context_.one_in(2)) aim_->steps = context_.below(16);
 }
 
+void Faults::on_snag(const Packet& packet) {
+  if (faults_.empty() || aim_ || !context_.one_in(std::holds_alternative<peer::GatewayReply>(packet.message) ? 2 : 5))
+    return;
+  aim_ = {"a snag", context_.one_in(4) ? packet.to : packet.from};
+  aim_->steps = context_.below(32);
+}
+
+// An object is new only once, and its entry stays volatile only for a moment.
+void Faults::on_entry(const Host& owner) {
+  if (!context_.plan.all_power || owner.stores() || context_.calm || aim_ || !context_.one_in(6)) return;
+  aim_ = {"an index entry", owner.id, 8 + context_.below(32), "loss of all power"};
+}
+
 void Faults::step(bool idle) {
   if (context_.now >= absence_ends_at_) {
     absence_ends_at_ = never;
@@ -58,7 +71,8 @@ void Faults::step(bool idle) {
 }
 
 void Faults::strike(const Aim& aim) {
-  const Fault& fault = context_.pick(faults_);
+  const Fault& fault =
+      aim.fault.empty() ? context_.pick(faults_) : *std::ranges::find(faults_, aim.fault, &Fault::name);
   Host& at = cluster_.host(aim.node);
   if (!at.alive()) return;
   const auto has_recovered = [&](NodeId id) {
@@ -141,6 +155,15 @@ void Faults::lose_all_power() {
   allow_lost_writes(true);
 }
 
+// An owner that outlives its replicas knows more than they have kept.
+bool Faults::lose_much_power() {
+  const NodeId owner = guests_.images.front().vdi()->owner;
+  if (owner == 0 || context_.one_in(cluster_.host(owner).stores() ? 1 : 4)) return lose_all_power(), true;
+  for (Host& at : cluster_.hosts)
+    if (at.id != owner) stop(at, true);
+  return true;
+}
+
 // Messages are lost, or only late.
 bool Faults::cut(Host& at) {
   if (at.is_cut()) return false;
@@ -209,6 +232,8 @@ void Faults::on_sent(const Host&, const Packet& packet) {
 // A copy that fails for lack of space stays incomplete, also in a clean epoch.
 void Faults::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
   const peer::ObjectRequest& request = arrival.request;
+  if (request.op == ObjectOp::write && !request.oid.is_data() && request.length > 0)
+    on_entry(cluster_.host(arrival.from));
   if (request.op != ObjectOp::pull && request.op != ObjectOp::collect && request.op != ObjectOp::remove) return;
   if (reply.status == Status::ok)
     interrupted_[at.id].erase(request.oid);

@@ -19,7 +19,7 @@ class Faults final : public Observer {
 
  private:
   struct Fault {
-    const char* name;
+    std::string name;
     bool hurts;                         // the node may miss writes
     std::function<bool(Host&)> strike;  // false: not possible now
   };
@@ -27,12 +27,15 @@ class Faults final : public Observer {
     std::string event;
     NodeId node = 0;
     std::uint32_t steps = 0;  // until it strikes
+    std::string fault{};      // empty: any
   };
 
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
   void on_sent(const Host& from, const Packet& packet) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_committed(const cluster::CommandBody& command) override;
+  void on_snag(const Packet& packet) override;
+  void on_entry(const Host& owner);
   void strike(const Aim& aim);
   Time duration();
   void hurt(const Host& at);
@@ -40,6 +43,7 @@ class Faults final : public Observer {
   void allow_lost_writes_through(Epoch epoch);  // again when each node has left that epoch
 
   bool stop(Host& at, bool power);
+  bool lose_much_power();
   bool cut(Host& at);
   bool end_lease(Host& at);
   bool hang_up(Host& at);

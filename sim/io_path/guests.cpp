@@ -27,6 +27,8 @@ Guests::Guests(Context& context, Cluster& cluster) : context_(context), cluster_
     for (const std::uint64_t block : blocks)
       for (const std::uint64_t sector : {0U, 1 + context.below(6), 7U})
         layout_.push_back(object * object_size + block * block_size + sector * limits::sector_size);
+  reach_ = plan.many ? layout_.size() / plan.objects.size() : layout_.size();
+  if (plan.outside) gateway_ = cluster.hosts.back().id;
   const auto add_kind = [&](bool planned, Kind kind, std::uint32_t most) {
     if (planned) kinds_.insert(kinds_.end(), 1 + most / 4 + context.below(most), kind);
   };
@@ -47,17 +49,40 @@ void Guests::begin_burst() {
   left_ = 1 + context_.below(context_.one_in(2) ? 4 : 24);
   events_.fade();
   pace_ = 1u << context_.below(5);
-  if (context_.one_in(3)) hot_ = context_.below(layout_.size());
+  if (context_.one_in(3)) hot_ = context_.below(reach_);
+  if (!context_.one_in(3)) begin_next_object();
   gateway_ = context_.one_in(2) ? context_.pick(cluster_.hosts).id : 0;
+  if (context_.plan.outside && !cluster_.state().is_up(images.front().vdi()->owner))
+    gateway_ = cluster_.hosts.back().id;
+}
+
+void Guests::begin_next_object() {
+  if (reach_ == layout_.size()) return;
+  changed_.fill(hot_ = reach_);
+  reach_ += layout_.size() / context_.plan.objects.size();
 }
 
 void Guests::on_event(const std::string& kind, NodeId, NodeId) {
   if (!context_.calm && left_ == 0 && context_.one_in(2 * events_.count(kind))) left_ = 1 + context_.below(4);
 }
 
-// Each set of nodes should see requests.
+// Each set of nodes, owner and lock should see requests.
 void Guests::on_committed(const cluster::CommandBody& command) {
-  if (command.is<cluster::Remove, cluster::Join>()) left_ += context_.below(4);
+  if (command.is<cluster::HandOver>() && context_.one_in(2)) begin_next_object();
+  if (command.is<cluster::Remove, cluster::Join, cluster::HandOver, cluster::SnapshotVdi, cluster::LockDisk,
+                 cluster::UnregisterHolder>())
+    left_ += context_.below(4);
+}
+
+// Others change the place of a request that is held.
+void Guests::on_snag(const Packet& packet) {
+  left_ += context_.below(8);
+  std::uint64_t offset = UINT64_MAX;
+  if (const auto* forwarded = std::get_if<peer::GatewayRequest>(&packet.message)) offset = forwarded->offset;
+  if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message); request && request->oid.is_data())
+    offset = std::uint64_t{request->oid.index()} * object_size + request->offset;
+  const auto place = static_cast<std::size_t>(std::ranges::lower_bound(layout_, offset) - layout_.begin());
+  if (place < reach_) changed_.fill(hot_ = place);
 }
 
 void Guests::on_stopped(const Host& at, bool) {
@@ -70,6 +95,9 @@ void Guests::hang_up(Host& at) {
 }
 
 bool Guests::step(bool idle) {
+  for (Image& image : images)
+    for (const auto& [offset, length] : std::exchange(image.slow_changes, {}))
+      if (image.is_ready()) send(image, request_for(Kind::read, offset, std::min<std::uint64_t>(length, used_bytes)));
   if (context_.calm || left_ == 0 || !context_.one_in(idle ? 1 + pace_ / 8 : pace_)) return false;
   // Requests that are stuck must not keep all others away.
   stuck_ = idle ? waiting() : std::min(stuck_, waiting());
@@ -88,11 +116,12 @@ bool Guests::step(bool idle) {
 void Guests::choose_range(IoRequest& request) {
   const Plan& plan = context_.plan;
   const std::size_t first = context_.one_in(request.is_change() ? 4 : 2) ? context_.pick(changed_)
-                            : context_.one_in(2)                         ? (hot_ + context_.below(3)) % layout_.size()
-                                                                         : context_.below(layout_.size());
+                            : context_.one_in(2)                         ? (hot_ + context_.below(3)) % reach_
+                                                                         : context_.below(reach_);
   if (request.is_change()) context_.pick(changed_) = first;
-  std::size_t last = std::min(layout_.size() - 1, first + context_.below(context_.one_in(6) ? 12 : 2));
-  const std::uint64_t longest = request.is_trim() && plan.whole_trims ? 2 * object_size : limits::chunk_size;
+  std::size_t last = std::min(reach_ - 1, first + context_.below(context_.one_in(6) ? 12 : 2));
+  std::uint64_t longest = request.kind == Kind::write && !context_.one_in(4) ? 3 * block_size : limits::chunk_size;
+  if (request.is_trim() && plan.whole_trims) longest = 2 * object_size;
   while (layout_[last] - layout_[first] > longest) --last;
   std::uint64_t unit = context_.one_in(2)                              ? limits::sector_size
                        : context_.one_in(request.is_change() ? 24 : 2) ? limits::chunk_size
@@ -109,6 +138,8 @@ void Guests::send_some(Image& image, Kind kind) {
   request.fua = request.is_change() && plan.fua && context_.one_in(3);
   request.keep_allocated = kind == Kind::zero && plan.trims && context_.one_in(4);
   if (kind < Kind::flush) choose_range(request);
+  if (kind == Kind::read && plan.resizes && context_.one_in(4))
+    request = request_for(kind, plan.used_size(), block_size);
   if (kind > Kind::flush) {
     const std::uint64_t first = context_.pick(plan.objects);
     request.offset = first * object_size;
@@ -130,9 +161,15 @@ void Guests::send(Image& image, IoRequest&& request, bool zeros) {
 
 void Guests::write_to_each_object() {
   Image& image = *some_image([](const Image& each) { return !each.is_snapshot(); });
-  for (std::size_t count = context_.plan.objects.size() << context_.below(3); count > 0; --count)
-    send_some(image, Kind::write);
+  const std::size_t objects = context_.plan.many ? 1 : context_.plan.objects.size();
+  // A wrong hole shows only where data should be.
+  if (context_.one_in(3))
+    for (std::size_t i = 0; i < objects; ++i)
+      send(image, request_for(Kind::write, context_.plan.objects[i] * object_size, limits::chunk_size));
+  for (std::size_t count = objects << context_.below(3); count > 0; --count) send_some(image, Kind::write);
 }
+
+void Guests::write_first_block() { send(images.front(), request_for(Kind::write, 0, block_size)); }
 
 void Guests::read_all() {
   for (Image& image : images)

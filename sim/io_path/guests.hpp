@@ -1,5 +1,6 @@
 // The load: bursts of requests through any node, for a few places of each VDI and snapshot, so that requests meet.
-// Rare events start bursts too, so that requests also meet each stage of background work.
+// Rare events start bursts too, so that requests also meet each stage of background work. A change that
+// took long is often read back at once.
 #pragma once
 #include "sim/io_path/image.hpp"
 
@@ -16,6 +17,7 @@ class Guests final : public Observer {
   // May send a request. `idle`: nothing else can happen now.
   bool step(bool idle);
   void write_to_each_object();
+  void write_first_block();  // of the first VDI
   void read_all();
   void hang_up(Host& at);
   void send_to_each_vdi(Kind kind);  // a flush, or a trim or check of everything
@@ -29,8 +31,10 @@ class Guests final : public Observer {
  private:
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
   void on_committed(const cluster::CommandBody& command) override;
+  void on_snag(const Packet& packet) override;
   void on_removed(Host& at) override { hang_up(at); }
   void on_stopped(const Host& at, bool power) override;
+  void begin_next_object();
   void choose_range(IoRequest& request);
   void send_some(Image& image, Kind kind);
   void send(Image& image, IoRequest&& request, bool zeros = false);
@@ -42,6 +46,7 @@ class Guests final : public Observer {
   const bool waits_ = !context_.plan.old_level && context_.one_in(2);
   std::uint32_t left_ = 0, pace_ = 1;     // requests of the burst, and steps between them
   std::size_t stuck_ = 0;                 // requests that wait for time to pass
+  std::size_t reach_ = 0;                 // sectors of the layout that are in use
   std::size_t hot_ = 0;                   // in the layout
   std::array<std::size_t, 4> changed_{};  // likewise: where recent changes began
   NodeId gateway_ = 0;                    // of most requests of the burst; 0: none

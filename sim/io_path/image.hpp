@@ -33,6 +33,9 @@ class Image {
   Time waiting_since() const { return pending_.empty() ? never : pending_.begin()->second.began; }
   const DeviceModel& model() const { return *model_; }
 
+  std::vector<std::pair<std::uint64_t, std::uint64_t>>
+      slow_changes;  // their offsets and lengths; the caller takes them
+
  private:
   struct Pending {
     NodeId gateway = 0;
@@ -40,11 +43,13 @@ class Image {
     OpId op = 0;
     std::uint64_t lock_index = 0;  // under which it was made
     Time began = 0;
+    bool is_fenced = false;  // when it began, the owner knew that its client had lost the lock
   };
 
   std::span<const std::uint64_t> sectors_of(const IoRequest& request) const;
   std::string text_of(const Pending& pending) const;
   void take_lock(const Host& at, Pending& pending);
+  [[nodiscard]] bool owner_knows_end_of(std::uint64_t lock) const;
   void on_done(const IoDone& done);
   bool is_excused(const Pending& pending, Status status) const;
   void end_read(const Pending& pending, const Slice& data);

@@ -30,14 +30,47 @@ std::string describe(const Packet& packet) {
 
 void Network::begin_episode() {
   rarity_.fade();
+  snags_.begin_episode();
   slow_ = context_.one_in(2) ? context_.below(held_.size()) : 0;
-  if (context_.plan.retries && context_.now >= jam_.until) {
+  if (context_.plan.retries && context_.now >= jam_.until && context_.one_in(3)) {
     jam_ = {"forward reply", context_.below(held_.size()), 0, true};
     jam_.until = context_.now + context_.random.below(seconds(10));
   }
 }
 
-void Network::send(Packet&& packet, const std::string& kind) {
+void Network::send(Packet&& packet, const std::string& kind, const std::function<void(const Packet&)>& on_snag) {
+  const Snags::Verdict snag = snags_.judge(packet, kind);
+  if (snag.begins) context_.trace("net", [&] { return "snag: " + describe(packet); });
+  if (snag.begins) on_snag(packet);
+  if (context_.plan.repeats && !context_.calm) stray(packet);
+  if (snag.not_before == never) {
+    lose(packet);
+  } else if (snag.not_before > context_.now) {
+    packet.not_before = snag.not_before;
+    packets_.push_back(std::move(packet));
+  } else {
+    transmit(std::move(packet), kind);
+  }
+}
+
+// As if the node had taken the receiver's address. That can only harm an earlier request which is on its way there.
+void Network::stray(const Packet& packet) {
+  const auto is_forwarded = [](const Packet& each) {
+    return std::holds_alternative<peer::GatewayRequest>(each.message);
+  };
+  if (!is_forwarded(packet)) return;
+  const auto earlier = std::ranges::find_if(packets_, [&](const Packet& each) {
+    return is_forwarded(each) && each.from == packet.from && each.to != packet.to;
+  });
+  if (earlier != packets_.end()) packets_.push_back({packet.from, earlier->to, packet.message});
+}
+
+void Network::lose(const Packet& packet) {
+  last_loss_ = context_.now;
+  context_.trace("net", [&] { return "lost: " + describe(packet); });
+}
+
+void Network::transmit(Packet&& packet, const std::string& kind) {
   const Plan& plan = context_.plan;
   TraceHash picked;
   picked.fold(salt_);
@@ -53,15 +86,12 @@ void Network::send(Packet&& packet, const std::string& kind) {
   const bool jammed = context_.now < jam_.until && (packet.to == jam_.to || jam_.to == 0) && kind == jam_.kind;
   if (packet.to == slow_ && !context_.calm) packet.not_before = context_.now + 1;
   if (jammed) packet.not_before = jam_.until;
-  if ((jammed && jam_.loses) || strikes(plan.losses, 0)) {
-    last_loss_ = context_.now;
-    return context_.trace("net", [&] { return "lost: " + describe(packet); });
-  }
+  if ((jammed && jam_.loses) || strikes(plan.losses, 0)) return lose(packet);
   if (strikes(plan.repeats, 8))
     packets_.emplace_back(packet).not_before = context_.one_in(3) ? 0 : context_.now + context_.some_time(seconds(10));
   if (strikes(plan.delays, 16)) packet.not_before = context_.now + context_.some_time(seconds(6));
   packets_.push_back(std::move(packet));
-  if (plan.repeats && !context_.calm) echo(packets_.back());
+  if (plan.repeats) echo(packets_.back());
 }
 
 // A repeated request does harm only if its object has changed since. So it comes with a later request of another kind.
@@ -73,10 +103,12 @@ void Network::echo(Packet packet) {
   for (const Packet& earlier : sent_) {
     const auto& old = std::get<peer::ObjectRequest>(earlier.message);
     const bool is_routine = is_change(old) && old.previous != Version{};
-    if (earlier.to == packet.to && old.oid == request->oid && old.generation == request->generation &&
-        old.op != request->op && context_.one_in(is_routine ? 32 : 6))
+    const unsigned odds = is_routine ? 32 : request->op == ObjectOp::collect ? 2 : 6;
+    if (!context_.calm && earlier.to == packet.to && old.oid == request->oid && old.generation == request->generation &&
+        old.op != request->op && context_.one_in(odds))
       packets_.emplace_back(earlier).not_before = context_.now + context_.below(2);
   }
+  if (is_change(*request) && request->previous != Version{} && !context_.one_in(2)) return;
   if (sent_.size() == remembered) sent_.pop_front();
   sent_.emplace_back(std::move(packet)).not_before = context_.now;
 }

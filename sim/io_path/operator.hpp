@@ -14,6 +14,7 @@ class Operator final : public Observer {
   void step();
   bool needs_snapshots() const { return context_.plan.deletions || context_.plan.clones || context_.plan.flattens; }
   void take_snapshot(Image& image);
+  void clone(Image& image);
   void unlock_all();
   void delete_all_but_first();
 
@@ -21,13 +22,17 @@ class Operator final : public Observer {
   using Action = void (Operator::*)(Image&);
 
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
+  void on_snag(const Packet& packet) override;
+  void on_committed(const cluster::CommandBody& command) override;
+  void soon(Action action);
   bool order(const char* what, const cluster::Vdi& vdi, cluster::CommandBody&& command);
-  void clone(Image& image);
   void delete_some(Image& image);
   void flatten(Image& image);
   void convert(Image& image);
   void hand_over(Image& image);
   void change_lock(Image& image);
+  void change_holders(Image& image);
+  void resize(Image& image);
 
   Context& context_;
   Cluster& cluster_;
@@ -35,6 +40,10 @@ class Operator final : public Observer {
   std::vector<Action> actions_;
   std::uint32_t left_ = 0;   // actions of this episode
   std::uint32_t steps_ = 0;  // until the next one; 0: it waits for an event
+  const bool awaits_snags_ =
+      (context_.plan.snags || context_.plan.retries) && context_.one_in(2);  // and does nothing else
+  std::vector<Action> due_;
+  NodeId former_owner_ = 0;  // that began the last handover
   Rarity events_;
 };
 

@@ -10,6 +10,7 @@ void OwnerChecker::on_submitted(const Host& at, std::uint64_t ticket, const IoRe
   if (request.kind == IoRequest::Kind::read)
     client_reads_[ticket] = {at.id, request.vid, request.created_index, request.offset, request.length};
   if (request.is_change()) note_first_change(request);
+  if (request.kind == IoRequest::Kind::write) client_writes_[ticket] = {at.id, at.gateway->next_origin()};
   if (request.lock != 0 && request.kind <= IoRequest::Kind::zero) exclusive_[ticket] = {request.vid, request.lock};
 }
 
@@ -26,6 +27,8 @@ void OwnerChecker::note_first_change(const IoRequest& request) {
 void OwnerChecker::on_answered(const Host& at, const IoDone& done) {
   if (const auto held = exclusive_.extract(done.ticket); held && done.status == Status::ok)
     check_lock(held.mapped().first, held.mapped().second);
+  if (const auto write = client_writes_.extract(done.ticket); write && done.status == Status::ok)
+    check_acknowledged(write.mapped());
   const auto read = client_reads_.extract(done.ticket);
   if (!read || done.status != Status::ok) return;
   const auto [gateway, vid, known_as, offset, length] = read.mapped();
@@ -102,6 +105,25 @@ void OwnerChecker::on_delivered(const Host& to, const Packet& packet) {
   }
 }
 
+void OwnerChecker::check_acknowledged(Origin origin) {
+  for (auto at = attempts_.lower_bound({origin, 0}); at != attempts_.end() && at->first.first == origin; ++at) {
+    const Write& write = *at->second;
+    const auto has_had_it = [&](const auto& each) { return each.second >= write.version; };
+    if (std::cmp_less(std::ranges::count_if(reached_[write.oid], has_had_it), write.minimum))
+      context_.fail("the write " + describe(write.version) + " is acknowledged with fewer replicas than the minimum");
+  }
+}
+
+void OwnerChecker::on_proposed(const cluster::State& state, const cluster::CommandBody& command) {
+  const auto* move = command.get_if<cluster::MoveOn>();
+  if (!move) return;
+  for (std::uint64_t object = move->from; object < std::min<std::uint64_t>(move->to, context_.plan.objects.size());
+       ++object)
+    for (const auto& [version, write] : writes_[Oid::data(move->disk.vid, static_cast<std::uint32_t>(object))])
+      if (write.origin != Origin{} && is_open(write) && version.log_index() == state.generation(move->disk.vid))
+        context_.fail("an object moves while the write " + describe(version) + " to it is in flight");
+}
+
 void OwnerChecker::check_answer(const Host& owner, Vid vid, std::uint64_t offset, std::uint64_t length) {
   if (early_.owner == owner.id && early_.step == context_.hash.steps() && early_.vid == vid &&
       early_.offset - offset < length)
@@ -118,6 +140,21 @@ void OwnerChecker::check_lock(Vid vid, std::uint64_t lock) {
         context_.fail("the holder of a lock is served while the earlier write " + describe(version) + " is in flight");
 }
 
+void OwnerChecker::check_entry(const Host& from, const cluster::Vdi& vdi, const peer::ObjectRequest& request) {
+  const Oid oid = Oid::data(vdi.vid, request.offset / limits::index_entry_size);
+  const Redundancy redundancy = vdi.redundancy(oid);
+  // The owner may have decided in an earlier generation.
+  const auto first = first_change_.find(oid.index());
+  if (!redundancy.coded() || first == first_change_.end() || first->second < request.generation ||
+      !writes_[oid].empty() || ObjectMap::entries_of(request.payload, vdi.vid).front().owner != vdi.vid)
+    return;
+  for (const auto& period : from.placement.of(vdi.pool).history(from.state, oid))
+    for (const NodeId id : period.acting(oid, redundancy.size()))
+      if (!from.state.is_up(id))
+        context_.fail("the index names " + to_string(oid) + " before anything outranks what node" + std::to_string(id) +
+                      " may hold");
+}
+
 void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRequest& request) {
   const auto fail = [&](const std::string& what) {
     context_.fail(what + ": " + describe(Packet{from.id, to, request}));
@@ -130,14 +167,20 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
   if (write.ranges.try_emplace(request.strip, range).first->second != range || write.origin != request.origin)
     fail("two writes have one version");
   const cluster::Vdi* vdi = from.state.find(request.vid);
+  if (is_new && vdi && !request.oid.is_data() && request.length == limits::index_entry_size)
+    check_entry(from, *vdi, request);
   if (!is_new || request.origin == Origin{} || !vdi) return;
-  write.lock = vdi->lock.index;
+  write.oid = request.oid;
+  write.version = request.version;
+  write.lock = (vdi->predecessor != 0 ? from.state.find(vdi->predecessor) : vdi)->lock.index;
   write.minimum = cluster::min_replicas(from.state, *vdi);
   // Its index entry may have been lost with the power, and then replicas still hold the earlier object.
   if (request.previous == Version{} && request.oid.is_data() && !examined_.contains({from.id, request.oid}) &&
       vdi->parent == 0 && vdi->created_index < request.generation &&
       first_change_[request.oid.index()] >= request.generation && !cluster::is_clean(from.state, *vdi))
     fail("an object begins during recovery, and its replicas were not asked for an earlier one");
+  if (vdi->successor != 0 && request.oid.is_data() && request.oid.index() < vdi->moved)
+    fail("a guest writes to an object that has moved");
   if (vdi->sealed && !vdi->unflushed) fail("a guest writes to a sealed snapshot");
   if (request.op != ObjectOp::write || request.generation != cluster_.state().generation(request.vid)) return;
   if (context_.plan.level < retries_level && context_.plan.discards_records()) return;
@@ -146,6 +189,11 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
 }
 
 void OwnerChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const ObjectOp op = arrival.request.op;
+  if (reply.status == Status::ok && (is_change(arrival.request) || op == ObjectOp::pull || op == ObjectOp::query)) {
+    Version& reached = reached_[arrival.request.oid][at.id];
+    reached = std::max(reached, op == ObjectOp::query ? reply.newest() : arrival.request.version);
+  }
   if (!is_change(arrival.request)) return;
   if (reply.status != Status::ok) {
     if (reply.status != Status::stale) writes_[arrival.request.oid][arrival.request.version].ended = true;

@@ -4,6 +4,9 @@
 // - A version names one write. It goes to no fewer replicas than the minimum, and a guest's never to a sealed snapshot.
 // - A guest's write that all its replicas have taken is not applied again, unless they may have lost it, or
 //   the format level lets background jobs discard its record.
+// - A guest's write is acknowledged only when the minimum of replicas has had it.
+// - An object moves to another redundancy only after the writes to it, and gets none afterwards.
+// - While a former replica is absent, a new erasure-coded object gets a version before its index entry.
 // - A read does not return a write that is still in flight.
 // - The holder of a lock is served only after the changes that began before it.
 #pragma once
@@ -20,6 +23,8 @@ class OwnerChecker final : public Observer {
     Origin origin;
     std::map<std::uint8_t, std::pair<std::uint32_t, std::uint32_t>> ranges;  // by strip
     std::set<NodeId> sent_to, taken_by;
+    Oid oid;
+    Version version;
     std::size_t minimum = 0;
     std::uint64_t lock = 0;  // the log index of the VDI's lock when it was first sent
     bool ended = false;      // a replica has refused it, or its object has been peered since
@@ -45,9 +50,12 @@ class OwnerChecker final : public Observer {
   void on_stopped(const Host& at, bool power) override;
   void on_committed(const cluster::CommandBody& command) override;
   void on_forwarded_reply(const Host& owner, NodeId gateway, const peer::GatewayReply& reply);
+  void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
+  void check_acknowledged(Origin origin);
   void note_first_change(const IoRequest& request);
   void check_read(const Host& from, NodeId to, const peer::ObjectRequest& request);
   void check_write(const Host& from, NodeId to, const peer::ObjectRequest& request);
+  void check_entry(const Host& from, const cluster::Vdi& vdi, const peer::ObjectRequest& request);
   void check_answer(const Host& owner, Vid vid, std::uint64_t offset, std::uint64_t length);
   void check_lock(Vid vid, std::uint64_t lock);
   [[nodiscard]] static bool is_open(const Write& write) { return !write.ended && write.taken_by != write.sent_to; }
@@ -63,6 +71,8 @@ class OwnerChecker final : public Observer {
   std::map<std::pair<NodeId, std::uint64_t>, Read> forwarded_reads_;  // by gateway and id
   std::map<std::uint64_t, std::pair<Vid, std::uint64_t>> exclusive_;  // by ticket: the VDI and its lock
   EarlyData early_;
+  std::map<Oid, std::map<NodeId, Version>> reached_;  // the newest that each replica has ever reported
+  std::map<std::uint64_t, Origin> client_writes_;     // by ticket
 };
 
 }  // namespace sd::sim::io_path

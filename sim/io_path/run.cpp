@@ -15,16 +15,19 @@
 #include "sim/io_path/peering_checker.hpp"
 #include "sim/io_path/replica_checker.hpp"
 #include "sim/io_path/retry_checker.hpp"
+#include "sim/io_path/work_checker.hpp"
 
 namespace sd::sim::io_path {
 namespace running {
+
+constexpr std::uint64_t enough_steps = 5000;  // for the episodes: several plans find more than one long run
 
 class Run {
  public:
   Run(std::uint64_t seed, const Words& words, TraceSink* sink) : context_(seed, words, sink) {
     for (Observer* observer :
          std::initializer_list<Observer*>{&owners_, &peering_, &forwarding_, &collectors_, &replicas_, &retries_,
-                                          &durability_, &copies_, &guests_, &operator_, &faults_})
+                                          &durability_, &work_, &copies_, &guests_, &operator_, &faults_})
       cluster_.observe(*observer);
   }
 
@@ -32,8 +35,11 @@ class Run {
     if (remember_hashes) context_.hash.remember();
     context_.trace("plan", [&] { return to_text(context_.plan); });
     prepare();
-    for (std::uint32_t i = 0; i < context_.plan.episodes && !context_.violation; ++i) run_episode();
+    for (std::uint32_t i = 0; i < context_.plan.episodes && context_.hash.steps() < enough_steps && !context_.violation;
+         ++i)
+      run_episode();
     if (verify() && context_.plan.cleanup) clean_up();
+    if (!context_.violation && context_.plan.checks && !context_.plan.damage) falsify();
     return report();
   }
 
@@ -42,6 +48,7 @@ class Run {
   bool step() {
     if (const auto seed = Branching::on_step()) context_.random = Random(*seed);
     copies_.step();
+    copies_.check_entries();
     collectors_.step();
     faults_.step(false);
     operator_.step();
@@ -62,6 +69,7 @@ class Run {
     while (!timers.empty() && timers.begin()->first <= context_.now) timers.extract(timers.begin()).mapped()();
     leader_.tick();
     cluster_.tick();
+    work_.after_tick();
   }
 
   // Runs without new faults until `obstacle` returns nothing. False if the run has failed.
@@ -86,14 +94,29 @@ class Run {
     return cluster_.state().converting().empty() ? "" : "a conversion has not ended";
   }
 
+  // Requests do not depend on recovery, with two exceptions. Copies that lacked space stay missing, so writes can stay
+  // below the minimum. And only a collector frees the room that the pending strips of an orphan take.
+  bool resume_recovery() {
+    if (!cluster_.state().recovery_off) return true;
+    const Plan& plan = context_.plan;
+    const Time overdue = context_.now + seconds(60);
+    const auto may_wait = [&] {
+      return (plan.min_copies && (plan.full || plan.tight)) ||
+             (plan.small_limits && context_.now >= overdue && copies_.has_orphans());
+    };
+    return await([&] { return guests_.waiting() > 0 && !may_wait() ? "a guest waits for recovery" : ""; }) &&
+           cluster_.commit(cluster::SwitchRecovery{true});
+  }
+
   bool finish() {
     return await([&] { return unfinished(); });
   }
 
   // Waits until all is done and stays so, because some work is retried after a pause. Then compares the copies.
   bool rest() {
+    if (!resume_recovery()) return false;
     // Deleted snapshots and lost blocks keep a timer for as long as they exist.
-    const bool may_lose_blocks = context_.plan.damage && context_.plan.has_absences();
+    const bool may_lose_blocks = (context_.plan.damage && context_.plan.has_absences()) || context_.plan.bad_index;
     const auto works = [&](const Host& at) {
       if (at.member.busy() || at.member.replica().under_way() > 0) return true;
       if (!at.state.hidden().empty()) return !at.gateway->reclaimed();
@@ -114,16 +137,22 @@ class Run {
       const unsigned enough = ignores_timers ? 20 : 4;
       return what.empty() && quiet < enough ? "work begins again and again" : what;
     });
+    context_.index_was_garbled = false;
     if (rests) copies_.compare_all(!context_.plan.damage);
     return !context_.violation;
   }
 
   void prepare() {
     const bool layered = operator_.needs_snapshots() || (context_.plan.snapshots && context_.one_in(2));
-    for (std::uint32_t layers = layered ? 1 + context_.below(3) : 0; finish() && layers > 0; --layers) {
-      guests_.write_to_each_object();
+    const std::uint32_t all = layered ? 1 + context_.below(3) : 0;
+    for (std::uint32_t layers = all; finish() && layers > 0; --layers) {
+      if (context_.plan.whole_trims && layers < all && context_.one_in(2))
+        guests_.send_to_each_vdi(Kind::zero);
+      else
+        guests_.write_to_each_object();
       if (finish()) operator_.take_snapshot(guests_.images.front());
     }
+    if (context_.plan.clones && !context_.violation && context_.one_in(2)) operator_.clone(guests_.images.front());
     if (context_.violation || context_.one_in(2)) return;
     guests_.write_to_each_object();
     finish();
@@ -131,6 +160,7 @@ class Run {
 
   void run_episode() {
     context_.calm = false;
+    if (context_.plan.no_recovery && !cluster_.state().recovery_off) cluster_.commit(cluster::SwitchRecovery{false});
     guests_.begin_burst();
     cluster_.network.begin_episode();
     operator_.begin_episode();
@@ -157,18 +187,49 @@ class Run {
     return !context_.violation;
   }
 
+  // Recovery has only one write to bring to the member. Lost data and expelled members need more work.
+  bool restart_idle_member() {
+    const Plan& plan = context_.plan;
+    const bool is_plain = plan.level >= listing_level && !plan.expels && !plan.single && !plan.damage &&
+                          !plan.lost_drives && !plan.bad_index;
+    if (!is_plain || plan.objects.size() < 2 || !cluster_.state().hidden().empty() || !context_.one_in(3)) return true;
+    Host& at = *cluster_.some_host(&Host::stores);
+    work_.expect_idle_objects(true);
+    cluster_.stop(at, false);
+    context_.after(seconds(2), [&at] { at.start(); });
+    guests_.write_first_block();
+    const bool rests = rest();
+    work_.expect_idle_objects(false);
+    return rests;
+  }
+
+  // A check makes copies equal even if no checksum shows which is wrong. Reads could return either.
+  void falsify() {
+    if (context_.plan.level < digest_level) return;
+    context_.copies_may_differ = true;
+    cluster_.lies.falsify_next_write();
+    guests_.write_first_block();
+    context_.after(seconds(2), [] {});  // until its strips are committed, because a check skips chunks without data
+    if (!finish()) return;
+    guests_.send_to_each_vdi(Kind::check);
+    rest();
+  }
+
   // Reads repair, and waiting syncs. So half of the runs lose their power first.
   bool verify() {
     operator_.unlock_all();
+    if (!resume_recovery()) return false;
     if (context_.one_in(2)) {
-      if (!rest() || !repair() || !read_all()) return false;
+      if (!rest() || !repair() || !restart_idle_member() || !read_all()) return false;
       guests_.send_to_each_vdi(Kind::flush);
       finish();
     }
     if (context_.violation) return false;
     context_.calm = true;
     faults_.lose_all_power();
-    return rest() && read_all();
+    if (!rest()) return false;
+    copies_.check_reclaimed();
+    return read_all();
   }
 
   void clean_up() {
@@ -213,6 +274,7 @@ class Run {
   ReplicaChecker replicas_{context_};
   RetryChecker retries_{context_, cluster_};
   DurabilityChecker durability_{context_, cluster_};
+  WorkChecker work_{context_, cluster_};
   CopyChecker copies_{context_, cluster_};
   std::uint32_t steps_per_tick_ = 1;
 };
