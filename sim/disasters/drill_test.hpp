@@ -25,7 +25,7 @@ struct Layout {
 
 inline Plan plan_for(const Layout& layout) {
   Decisions decisions(1);
-  Plan plan = draw_plan(decisions, {"drives=0", "directories=0", "extents=0", "shards=0"});
+  Plan plan = draw_plan(decisions, {"dense=0", "drives=0", "directories=0", "extents=0", "shards=0"});
   plan.objects = layout.objects;
   plan.cluster.zones = plan.cluster.nodes = layout.nodes;
   plan.cluster.disks = layout.drives;

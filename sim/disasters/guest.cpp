@@ -16,7 +16,7 @@ void Guest::resume(Time mean_gap) {
 
 void Guest::pause() {
   mean_gap_ = 0;
-  stage_.until([this] { return !is_busy_; }, seconds(30));
+  stage_.until([this] { return !is_busy_ && begun_ == 0; }, seconds(30), milliseconds(stage_.plan.dense ? 5 : 50));
 }
 
 Guest::Change Guest::draw() {
@@ -32,6 +32,51 @@ Guest::Change Guest::draw() {
   if (kind == Kind::trim && stage_.one_in(stage_.plan.trims ? 2 : 4))
     return {image, object, object + cells_per_object, kind};
   return {image, object + from, object + from + unit * (1 + stage_.below((end - from) / unit)), kind};
+}
+
+Guest::Change Guest::draw_in(Image& image, std::size_t object, Kind kind) {
+  const std::size_t base = object * cells_per_object;
+  if (kind == Kind::trim && !stage_.one_in(4)) return {&image, base, base + cells_per_object, kind};
+  const auto [first, end] = stage_.any_of(guests::runs);
+  const std::size_t unit = stage_.one_in(24) ? 1 : 2;
+  const std::size_t from = first + unit * stage_.below((end - first) / unit);
+  return {&image, base + from, base + from + unit * (1 + stage_.below((end - from) / unit)), kind};
+}
+
+void Guest::begin(const Change& change) {
+  const std::vector<NodeMachine*> serving = stage_.main().serving();
+  if (serving.empty()) return;
+  ++begun_;
+  send(*stage_.any_of(serving), change, [this](bool ok) {
+    --begun_;
+    failures_ += ok ? 0 : 1;
+  });
+}
+
+void Guest::begin_changes(Image& image) {
+  const bool trims_all = stage_.plan.trims && stage_.one_in(3);
+  for (std::size_t object = 0; object < stage_.plan.objects; ++object) {
+    const std::size_t base = object * cells_per_object;
+    const Kind kind = stage_.plan.trims && stage_.one_in(3)   ? Kind::trim
+                      : stage_.plan.coded && stage_.one_in(4) ? Kind::zeros
+                      : stage_.one_in(8)                      ? static_cast<Kind>(stage_.below(4))
+                                                              : Kind::flushed;
+    if (trims_all)
+      begin({&image, base, base + cells_per_object, Kind::trim});
+    else if (!stage_.one_in(5))
+      begin(draw_in(image, object, kind));
+  }
+}
+
+bool Guest::fill_thinly(Image& image) {
+  const std::size_t unused = stage_.one_in(2) ? 0 : stage_.below(stage_.plan.objects);
+  for (const auto& [from, to] : guests::runs) {
+    for (std::size_t object = unused; object < stage_.plan.objects; ++object)
+      if (from == 0 || stage_.one_in(3))
+        begin({&image, object * cells_per_object + from, object * cells_per_object + to});
+    pause();
+  }
+  return failures_ == 0;
 }
 
 // It reads first, because a write that gets no reply may happen at any later time, which weakens the checks.
@@ -97,7 +142,7 @@ void Guest::send(const NodeMachine& machine, const Change& change, const std::fu
       // may have been destroyed before its reply arrived.
       if ((!ok && has_met_disaster) || last_failure >= sent) cell.may_be_lost = true;
     }
-    if (ok && change.kind == Kind::trim && machine.running() && !stage_.one_in(3))
+    if (ok && change.kind == Kind::trim && machine.running() && !stage_.one_in(stage_.plan.dense ? 12 : 3))
       return flush_trim(machine, change, sent, done);
     done(ok);
   };

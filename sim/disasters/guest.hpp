@@ -1,4 +1,4 @@
-// Writes to the VDIs in the background, one request at a time, and keeps their images.
+// Writes to the VDIs in the background, and keeps their images.
 #pragma once
 
 #include <deque>
@@ -15,9 +15,13 @@ class Guest {
   Guest(Stage& stage, Images& images) : stage_(stage), images_(images) {}
 
   void resume(Time mean_gap);
-  void pause();  // waits for the request in flight
+  void pause();  // waits for the requests in flight
   // Overwrites every cell of these objects, and waits for that. False if a write fails.
   bool fill(Image& image, std::uint32_t first, std::uint32_t end);
+  // Writes only some blocks of some objects, and waits likewise.
+  bool fill_thinly(Image& image);
+  // Sends one change to most objects of the VDI at once. `pause` waits for them.
+  void begin_changes(Image& image);
   [[nodiscard]] std::uint64_t writes() const { return writes_; }
 
   bool has_met_disaster = false;
@@ -33,6 +37,8 @@ class Guest {
 
   void next();
   Change draw();
+  Change draw_in(Image& image, std::size_t object, Kind kind);
+  void begin(const Change& change);
   void send(const NodeMachine& machine, const Change& change, const std::function<void(bool)>& done);
   void flush_trim(const NodeMachine& machine, const Change& change, Time sent, const std::function<void(bool)>& done);
 
@@ -40,7 +46,8 @@ class Guest {
   Images& images_;
   Time mean_gap_ = 0;  // 0: paused
   bool is_busy_ = false, is_scheduled_ = false;
-  std::uint64_t writes_ = 0;
+  std::uint32_t begun_ = 0;  // and in flight
+  std::uint64_t writes_ = 0, failures_ = 0;
   Stamp last_stamp_ = 0;
 };
 

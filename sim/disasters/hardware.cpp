@@ -5,6 +5,7 @@
 namespace sd::sim::disasters {
 
 Time Hardware::draw_return() {
+  if (stage_.plan.dense) return !stage_.plan.returns || stage_.one_in(3) ? never : when_repaired;
   return !stage_.plan.returns || stage_.one_in(3)
              ? never
              : stage_.now + seconds(stage_.one_in(3) ? 2 + stage_.below(6) : 10 + stage_.below(30));
@@ -27,13 +28,18 @@ void Hardware::assess() {
   guest_.last_failure = stage_.now;
 }
 
-bool Hardware::may_stop(const NodeMachine& machine) const {
+bool Hardware::keeps_majority_without(const NodeMachine& machine) const {
   const std::vector<NodeMachine*> serving = stage_.main().serving();
   const auto is_up = [&](NodeId voter) {
     return std::ranges::any_of(
         serving, [&](const NodeMachine* each) { return each != &machine && each->standing().id == voter; });
   };
   const std::vector<NodeId> voters = status_of(machine).voters;
+  return 2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
+}
+
+bool Hardware::may_stop(const NodeMachine& machine) const {
+  if (!stage_.plan.majority) return keeps_majority_without(machine);
   const auto will_run = std::ranges::count_if(stage_.main().world.nodes, [&](const auto& each) {
     // A replacement that has not joined yet cannot continue the cluster.
     const bool is_blank = replaced_.contains(each->id()) && each->running() && status_of(*each).last_index == 0;
@@ -41,24 +47,53 @@ bool Hardware::may_stop(const NodeMachine& machine) const {
     const bool is_outdated =
         each->running() ? !stage_.main().is_current(*each)
                         : last_applied_.contains(each->id()) && last_applied_.at(each->id()) < stage_.main().founded_at;
-    return !is_outdated && ((!nodes_.contains(each->id()) && !is_blank) || can_start(each->id()));
+    return !is_outdated && each->options().vnodes > 0 && ((!nodes_.contains(each->id()) && !is_blank) || can_start(each->id()));
   });
-  return stage_.plan.majority ? will_run > 1 : 2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
+  return will_run > 1;
 }
 
 void Hardware::fail_drive(NodeMachine& victim) {
   const std::vector<std::uint8_t> used = victim.disks_in_use();
   const std::uint8_t number = used[1 + stage_.below(used.size() - 1)];
+  fail_drive(victim, number, draw_return(), false);
+}
+
+void Hardware::fail_drive(NodeMachine& victim, std::uint8_t number, Time back, bool while_down) {
   stage_.trace("faults", "drive " + std::to_string(number) + " of " + victim.name() + " fails");
   // A new drive that fails before it has a label holds nothing, so nobody brings it back.
   const NodeStatus status = status_of(victim);
   const bool is_blank = status.open && std::ranges::any_of(status.disks, [&](const DiskStatus& drive) {
                           return drive.number == number && drive.state == DiskStatus::State::starting;
                         });
-  drives_[{victim.id(), number}] = is_blank ? never : draw_return();
+  drives_[{victim.id(), number}] = is_blank ? never : back;
+  if (stage_.main().state().applied > state_.applied) state_ = stage_.main().state();
+  if (while_down) victim.die(false);
   victim.disconnect_drive(number);
   assess();
-  unreported_[victim.id()] = {victim.standing().id, state_.applied};
+  unreported_[victim.id()] = {status.id, state_.applied};
+  if (while_down) victim.start();
+}
+
+void Hardware::fail_node(NodeMachine& victim, Time back) {
+  if (stage_.main().state().applied > state_.applied) state_ = stage_.main().state();
+  const auto can_salvage = [&](const auto& each) {
+    return each.get() != &victim && each->options().vnodes > 0 && !is_dead(each->id());
+  };
+  if (back == never && stage_.plan.dense && std::ranges::none_of(stage_.main().world.nodes, can_salvage))
+    back = when_repaired;
+  nodes_[victim.id()] = back;
+  stage_.trace("faults", victim.name() + (back == never ? " is dead" : " fails"));
+  const bool is_salvageable = stage_.plan.dense && !stage_.one_in(4);
+  for (const std::uint8_t number : victim.disks_in_use())
+    if (back == never && stage_.plan.returns && (is_salvageable || stage_.one_in(2)))
+      drives_[{victim.id(), number}] = is_salvageable ? when_repaired : draw_return();
+  const cluster::State& state = victim.node()->state();
+  last_applied_[victim.id()] = state.applied;
+  for (const auto& [vid, vdi] : state.vdis)
+    if (vdi.parent == 0 && vdi.is_disk())
+      last_created_[victim.id()] = std::max(last_created_[victim.id()], vdi.created_index);
+  victim.die(stage_.one_in(2));
+  assess();
 }
 
 void Hardware::before_snapshot(Image& image, std::uint64_t entry) {
@@ -79,18 +114,11 @@ void Hardware::before_snapshot(Image& image, std::uint64_t entry) {
 void Hardware::fail_one(bool for_long) {
   NodeMachine& victim = *stage_.any_of(stage_.main().world.nodes);
   if (!victim.running()) return;
-  if (stage_.main().state().applied > state_.applied) state_ = stage_.main().state();
   const std::vector<std::uint8_t> used = victim.disks_in_use();
   if (for_long && used.size() > 1 && (stage_.one_in(2) || !may_stop(victim))) {
     fail_drive(victim);
   } else if (may_stop(victim)) {
-    const Time back = nodes_[victim.id()] = for_long ? draw_return() : stage_.now;
-    stage_.trace("faults", victim.name() + (back == never ? " is dead" : " fails"));
-    for (const std::uint8_t number : used)
-      if (back == never && stage_.plan.returns && stage_.one_in(2)) drives_[{victim.id(), number}] = draw_return();
-    last_applied_[victim.id()] = victim.node()->state().applied;
-    victim.die(stage_.one_in(2));
-    assess();
+    fail_node(victim, for_long ? draw_return() : stage_.now);
   }
 }
 
@@ -114,7 +142,8 @@ void Hardware::lose_directories() {
 }
 
 void Hardware::await_open(NodeMachine& node) {
-  stage_.until([&] { return !node.running() || status_of(node).open; }, seconds(10));
+  stage_.until([&] { return !node.running() || status_of(node).open; }, seconds(10),
+               stage_.plan.dense ? microseconds(300) : milliseconds(50));
 }
 
 void Hardware::rebuild_without_a_drive(NodeMachine& victim) {
@@ -136,8 +165,7 @@ void Hardware::strike(const std::function<void()>& meanwhile) {
   };
   if (stage_.plan.full_drives) {
     NodeMachine& full = *stage_.any_of(stage_.main().world.nodes);
-    full.disk.config.capacity = full.disk.used() + (1100U + stage_.below(800)) * 1024;
-    if (full.running()) full.tell_space();
+    leave_space(full.id(), (1100U + stage_.below(800)) * std::uint64_t{1024});
     // Its other drives cannot take the objects, so writes go on without this node.
     if (!stage_.plan.directories && full.running() && full.disks_in_use().size() > 1 && stage_.one_in(2)) {
       fail_drive(full);
@@ -164,7 +192,7 @@ void Hardware::restart_one() {
   victim.die(by_power);
   guest_.last_restart = stage_.now;
   if (by_power) assess();
-  stage_.pass(milliseconds(stage_.below(1500)));
+  stage_.pass(milliseconds(stage_.below(stage_.plan.dense ? 100 : 1500)));
   victim.start();
 }
 
@@ -240,6 +268,8 @@ void Hardware::replace(MachineId node) {
   its.die(true);
   its.wipe();
   replaced_.insert(node);
+  with_newer_log_.erase(node);
+  last_created_.erase(node);
   for (std::uint8_t number = 0; number < its.drives(); ++number) {
     its.disk.reconnect(number);
     drives_.erase({node, number});
@@ -247,6 +277,11 @@ void Hardware::replace(MachineId node) {
   }
   start(node);
   await_open(its);  // a drive that fills up before it has a journal is of no use
+}
+
+void Hardware::on_log_replaced(std::uint64_t kept_index) {
+  for (const auto& [node, created] : std::exchange(last_created_, {}))
+    if (created > kept_index && nodes_.contains(node)) with_newer_log_.insert(node);
 }
 
 bool Hardware::is_to_salvage(Drive drive) const {

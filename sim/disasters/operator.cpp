@@ -36,11 +36,14 @@ bool Operator::act() {
       std::erase_if(machines_, [&](const auto& each) { return each.second == machine->id(); });
       machines_[machine->standing().id] = machine->id();
     }
+  if (const auto serving = stage_.main().serving();
+      !serving.empty() && stage_.main().state().recovery_off != pauses_recovery)
+    stage_.any_of(serving)->order(cluster::SwitchRecovery{!pauses_recovery});
   std::vector<client::Remedy> remedies;
   for (const client::Finding& finding : findings()) {
     if (finding.text.contains("`dog node undrain`") && undrain()) return true;
     for (const client::Remedy& remedy : finding.remedies)
-      if (std::ranges::count(remedies, remedy) == 0) remedies.push_back(remedy);
+      if (std::ranges::count(remedies, remedy) == 0 && !(stage_.plan.mild && remedy.gives_up_data())) remedies.push_back(remedy);
   }
   for (std::size_t i = remedies.size(); i > 1; --i) std::swap(remedies[i - 1], remedies[stage_.below(i)]);
   if (!gives_up_early)
@@ -61,10 +64,12 @@ bool Operator::undrain() {
 
 bool Operator::look_after_machines() {
   Datacenter& site = stage_.main();
-  const std::vector<NodeMachine*> serving = site.serving();
+  std::vector<NodeMachine*> serving = site.serving();
   for (const auto& machine : site.world.nodes) {
     const MachineId node = machine->id();
     if (hardware_.can_start(node)) return hardware_.start(node), true;
+    if (site.is_current(*machine) && hardware_.has_newer_log(node))
+      stage_.fail(machine->name() + " has given up a log with a VDI that the kept log lacks");
     // One that has missed two forced recoveries is ignored.
     if (!machine->running() || site.is_current(*machine) || serving.empty())
       outside_since_.erase(node);
@@ -75,12 +80,13 @@ bool Operator::look_after_machines() {
       hardware_.on_exit(node);
     }
   }
+  std::erase_if(serving, [](const NodeMachine* each) { return each->options().vnodes == 0; });
   if (serving.empty()) return false;
   for (const Drive& drive : hardware_.usable_drives_of_dead())
     if (salvage(*stage_.any_of(serving), drive)) return true;
   // A salvage has to wait for recovery, which needs nodes.
   const auto alive =
-      std::ranges::count_if(site.world.nodes, [&](const auto& each) { return !hardware_.is_dead(each->id()); });
+      std::ranges::count_if(site.world.nodes, [&](const auto& each) { return each->options().vnodes > 0 && !hardware_.is_dead(each->id()); });
   const bool lacks_nodes =
       std::cmp_less(alive, stage_.plan.cluster.strips()) && !is_all_assessed(site.state()) && stage_.one_in(20);
   for (const auto& machine : site.world.nodes)
@@ -122,8 +128,20 @@ bool Operator::apply(const client::Remedy& remedy) {
   if (remedy.action == action::salvage_drive) return hardware_.can_use(drive) && salvage(*machine, drive);
   const bool may_help =
       hardware_.is_to_salvage(drive) && (!hardware_.can_use(drive) || !state.losses.empty() || state.epochs.size() > 1);
-  return remedy.action == action::dismiss_drive && !may_help &&
-         order(remedy.command(), client::DismissDrive{remedy.subject}, machine);
+  return remedy.action == action::dismiss_drive && !may_help && dismiss(*machine, remedy);
+}
+
+bool Operator::dismiss(NodeMachine& machine, const client::Remedy& remedy) {
+  const auto last = static_cast<std::uint8_t>(machine.drives() - 1);
+  if (remedy.subject == NodeMachine::drive_path(last) && machine.disk.has_failed(last) && stage_.one_in(2)) {
+    if (status_of(machine).misses_disk) return false;
+    hardware_.restart(machine, true);
+    if (machine.running() && status_of(machine).open &&
+        std::ranges::none_of(status_of(machine).disks, &DiskStatus::needs_operator))
+      stage_.fail(machine.name() + " has forgotten that " + remedy.subject + " has failed");
+    hardware_.restart(machine);
+  }
+  return order(remedy.command(), client::DismissDrive{remedy.subject}, &machine);
 }
 
 // The simulator numbers drives in the order of their arrival, and a salvage
@@ -177,6 +195,7 @@ bool Operator::replace_log() {
   });
   if (2 * votes > std::ssize(before.voters) || !order("replaces the log at " + newest.name(), force, &newest))
     return false;
+  hardware_.on_log_replaced(before.last_index);
   const auto serves = [&] {
     return newest.running() && status_of(newest).group != before.group && newest.standing().serving;
   };

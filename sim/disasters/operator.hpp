@@ -2,6 +2,9 @@
 //
 // Beyond them it does what docs/disasters.md says about machines: it starts those that work again, salvages the drives
 // of those that do not, and replaces them. It never acknowledges a loss: see run.cpp.
+//
+// - A node whose log has a VDI that a forced recovery has lost does not rejoin.
+// - The warning about a failed drive stays until it is dismissed, also if the node restarts without that drive.
 #pragma once
 
 #include <vector>
@@ -21,12 +24,14 @@ class Operator {
   bool act();
 
   bool gives_up_early = false;
+  bool pauses_recovery = false;
 
  private:
   [[nodiscard]] NodeMachine* machine_of(NodeId id);
   bool undrain();
   bool look_after_machines();
   bool apply(const client::Remedy& remedy);
+  bool dismiss(NodeMachine& machine, const client::Remedy& remedy);
   bool add_drive(NodeMachine& machine);
   bool declare_lost(NodeId id);
   bool replace_log();

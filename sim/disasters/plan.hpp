@@ -24,7 +24,13 @@ struct Plan {
   bool hasty = false;        // the operator gives up data before trying the other remedies
   bool huge = false;         // the VDIs have 4 TB, of which guests use the beginning
   bool trims = false;        // guests trim much, and snapshots are often deleted at once
-  bool mirror = false;       // a second cluster receives a VDI, which is also backed up. Never drawn
+  bool mirror = false;       // a second cluster receives a VDI, which is also backed up
+
+  bool dense = false;  // a short run that aims its failures: see sequence.hpp. Only such runs have the following.
+  bool indexes = false;        // it aims at the replicas of an index, instead of those of a data object
+  bool late_recovery = false;  // recovery is switched off during the failures
+  bool rebuilds = false;       // single nodes lose their data directories
+  bool mild = false;           // only one drive is lost, so the operator gives up no data
 };
 
 // Why these words are no plan; empty if they are one. A word is SWITCH=0 or 1: see `to_text`.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/base/index_entry.hpp"
 #include "core/base/loss_note.hpp"
 #include "core/store/store.hpp"
@@ -20,7 +21,9 @@ class OfflineStore {
 
   [[nodiscard]] const Store& store() const { return store_; }
   StoreDone query(ObjectKey key) { return store_.query(0, 1, key, effects_), answer(); }
-  StoreDone read(ObjectKey key) { return store_.read(0, 1, key, 0, used_bytes, effects_), answer(); }
+  StoreDone read(ObjectKey key) {
+    return store_.read(0, 1, key, 0, key.oid.original().is_data() ? used_bytes : limits::block_size, effects_), answer();
+  }
   StoreDone read_chunk(ObjectKey key, std::uint32_t chunk) {
     return store_.read_chunk(0, 1, key, chunk, effects_), answer();
   }
@@ -52,12 +55,13 @@ class OfflineStore {
 };
 
 std::set<Stamp> stamps_in(const StoreDone& read) {
-  std::string bytes;
-  for (const Slice& slice : read.data) bytes += slice.text();
   std::set<Stamp> stamps;
-  for (std::size_t at = 0; at < bytes.size(); at += cell_bytes)
-    if (const auto stamp = stamp_in(std::string_view(bytes).substr(at, cell_bytes)); stamp.value_or(0) != 0)
-      stamps.insert(*stamp);
+  for (const Slice& slice : read.data) {
+    SD_ASSERT(slice.size() % cell_bytes == 0, "a store reads whole blocks");
+    for (std::size_t at = 0; at < slice.size(); at += cell_bytes)
+      if (slice.text()[at] != 0)  // no stamp begins with a zero
+        if (const auto stamp = stamp_in(slice.text().substr(at, cell_bytes))) stamps.insert(*stamp);
+  }
   return stamps;
 }
 
@@ -108,7 +112,7 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
       for (const std::uint8_t strip : drive.store().strips(oid)) {
         const StoreDone found = drive.query({oid, strip});
         const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
-        stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
+        if (stage_.sink) stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
                                     remnants::describe({oid, strip}, found));
         const auto own_strip = static_cast<std::uint8_t>(strip % ObjectKey::strips_per_version);
         if (found.info.incomplete || (oid.is_remains() && RemainsNote::decode(found.note).partial)) {
@@ -166,7 +170,8 @@ bool Remnants::loses_witness(const cluster::Vdi& entry, const Copies& copies, co
 void Remnants::assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away) {
   Copies copies;
   named_.clear();
-  for (const auto& machine : stage_.main().world.nodes) add_copies(*machine, copies);
+  for (const auto& machine : stage_.main().world.nodes)
+    if (machine->options().vnodes > 0) add_copies(*machine, copies);
   for (const auto& [node, number] : destroyed)
     stage_.trace("checker", NodeMachine::drive_path(node, number) + " is destroyed");
   std::set<Drive> absent = destroyed;

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <ranges>
 
+#include "core/cluster/footprint.hpp"
 #include "core/node/node_invariants.hpp"
 #include "sim/disasters/operator.hpp"
 #include "sim/disasters/protection.hpp"
 #include "sim/disasters/reader.hpp"
+#include "sim/disasters/sequence.hpp"
 #include "sim/operators/admin.hpp"
 
 namespace sd::sim::disasters {
@@ -33,7 +35,7 @@ class Run {
   void set_up() {
     const Plan& plan = stage_.plan;
     for (const auto& machine : stage_.main().world.nodes)
-      machine->set_disks_only(plan.cluster.disks > 1 && (plan.directories || stage_.one_in(2)) && !stage_.one_in(8));
+      machine->set_disks_only(machine->drives() > 1 && (plan.directories || plan.dense || stage_.one_in(2)) && !stage_.one_in(8));
     for (Datacenter& site : stage_.sites) {
       for (const auto& machine : site.world.nodes) machine->set_wall_clock(plan.mirror ? seconds(1'800'000'000) : 0);
       site.world.begin(true);
@@ -44,73 +46,41 @@ class Run {
     stage_.main().world.nodes[0]->order(cluster::SetGrace{plan.cluster.grace_ms});
     operator_.act();
     for (const std::string name : {"a", "b"}) {
-      if (name == "b" && (plan.mirror || stage_.one_in(2))) continue;
+      if (name == "b" && (plan.mirror || plan.dense || stage_.one_in(2))) continue;
       stage_.call(client::VdiCreate{name, std::uint64_t{plan.huge ? 1U << 20 : plan.objects} * limits::object_size});
       stage_.pass(milliseconds(100));  // until every node has applied that
       images_.push_back({name, std::vector<Cell>(std::size_t{plan.objects} * cells_per_object)});
-      if (!guest_.fill(images_.back(), stage_.below(2), plan.objects)) stage_.fail("a healthy cluster refuses writes");
+      if (!(plan.dense ? guest_.fill_thinly(images_.back()) : guest_.fill(images_.back(), stage_.below(2), plan.objects)))
+        stage_.fail("a healthy cluster refuses writes");
+      check_footprint(images_.back());
     }
     if (protection_) protection_->begin();
-    for (std::uint32_t rounds = 1 + stage_.below(2); rounds > 0; --rounds) {
-      if (plan.snapshots) change_snapshots();
+    if (plan.dense && plan.snapshots) snapshotter_.change();
+    for (std::uint32_t rounds = plan.dense ? 0 : 1 + stage_.below(2); rounds > 0; --rounds) {
+      if (plan.snapshots) snapshotter_.change();
       guest_.resume(milliseconds(80));
       stage_.pass(seconds(2));
       guest_.pause();
     }
     if (protection_ && !(protection_->sync(seconds(60)) && protection_->back_up()))
       stage_.fail("a healthy cluster is not protected");
-    if (plan.conversions && !plan.mirror && !plan.majority)
+    if (plan.conversions && !plan.mirror && !plan.majority && !plan.mild && !(plan.dense && stage_.one_in(2)))
       stage_.call(client::VdiAlterCopy{
-          "a", static_cast<std::uint8_t>(std::min(plan.cluster.nodes, plan.cluster.copies % 3 + 1))});
+          "a", static_cast<std::uint8_t>(std::min(plan.cluster.nodes - plan.cluster.gateways, plan.cluster.copies % 3 + 1))});
   }
 
-  Reply freeze(const client::SdRequest& request) {
-    const cluster::Vdi* vdi = stage_.main().state().find("a");
-    const std::uint64_t entry = vdi ? vdi->created_index : 0;
-    hardware_.before_snapshot(images_.front(), entry);
-    Reply reply = stage_.call(request);
-    if (!reply) images_.front().being_frozen = entry;
-    return reply;
-  }
-
-  // The guest is paused.
-  void change_snapshots() {
-    const auto old = std::ranges::find_if(images_, &Image::is_snapshot);
-    if (old != images_.end() && stage_.one_in(3)) {
-      const std::string name = old->name;
-      images_.erase(old);
-      stage_.call(client::VdiDelete{name, false, 0});
-      return;
-    }
-    const bool clones = stage_.one_in(4);
-    const std::string tag = "s" + std::to_string(++snapshots_);
-    const std::string name = clones ? tag : "a@" + tag;
-    stage_.trace("run", "takes " + name);
-    const Reply reply = clones ? freeze(client::VdiClone{"a", name}) : freeze(client::VdiSnapshot{"a", tag});
-    // Like `dog`, it waits for the cut: an owner that lags behind the log still writes to the frozen entry.
-    const auto is_cut = [&] {
-      if (!clones) {
-        const auto page = protection::decoded<client::VdiPage>(stage_.call(client::VdiList{0, name}));
-        return page && !page->vdis.empty() && page->vdis.front().ready;
-      }
-      const auto page = protection::decoded<client::VdiDetailsPage>(stage_.call(client::VdiDetails{name}));
-      return page && !page->entries.empty() && !page->entries.front().awaits_cut;
-    };
-    if (error_of(reply).empty() && images_.size() < 5 && stage_.until(is_cut, seconds(3)))
-      images_.push_back({name, images_.front().cells});
-  }
-
-  // The owner of a deleted snapshot frees what it takes for unused, also while a node is away.
-  void hide_entry() {
-    guest_.pause();
-    const std::string tag = "s" + std::to_string(++snapshots_);
-    stage_.trace("run", "takes and deletes a@" + tag);
-    if (error_of(freeze(client::VdiSnapshot{"a", tag})).empty()) stage_.call(client::VdiDelete{"a@" + tag, false, 0});
+  void check_footprint(const Image& image) {
+    const cluster::Vdi* vdi = stage_.main().state().find(image.name);
+    for (std::uint32_t object = 0; vdi && object < stage_.plan.objects; ++object)
+      if (image.cells[std::size_t{object} * cells_per_object].flushed > 0 && !possible_objects(*vdi).covers(object))
+        stage_.fail("object " + std::to_string(object) + " of " + image.name + " is written outside its footprint");
   }
 
   // --- The disaster
 
   void strike() {
+    if (stage_.plan.dense)
+      return Sequence(stage_, images_, guest_, hardware_, operator_, snapshotter_, protection_).run();
     for (std::uint32_t left = stage_.plan.twice && !stage_.plan.directories ? 2 : 1; left > 0 && !stage_.failed();
          --left) {
       guest_.resume(milliseconds(stage_.plan.mirror ? 30 : 100));
@@ -137,16 +107,20 @@ class Run {
     if (stage_.one_in(5)) protect();
     // A log that is replaced may not have the snapshot.
     const bool takes_snapshots = stage_.plan.snapshots && !stage_.plan.majority;
-    if (takes_snapshots && stage_.one_in(stage_.plan.trims ? 3 : 24)) hide_entry();
+    if (takes_snapshots && stage_.one_in(stage_.plan.trims ? 3 : 24)) {
+ guest_.pause();
+ snapshotter_.hide_entry();
+}
     if (!stage_.one_in(4)) return;
     guest_.pause();
-    if (takes_snapshots && stage_.one_in(2)) change_snapshots();
+    if (takes_snapshots && stage_.one_in(2)) snapshotter_.change();
     if (stage_.plan.conversions && !stage_.plan.mirror && stage_.one_in(3))
       stage_.call(client::VdiFlatten{"a", stage_.plan.objects});
     read_and_check(stage_, stage_.any_of(images_));
   }
 
   void trace_losses() {
+    if (!stage_.sink) return;
     for (const auto& [vid, record] : stage_.main().state().losses) {
       std::string text = "loss of " + to_string(Oid::inode(vid)) + ":";
       for (const auto& [name, objects] : {std::pair(" lost", &record.ranges.lost), {" older", &record.ranges.older}})
@@ -168,7 +142,7 @@ class Run {
     unsigned quiet_turns = 0;
     stage_.await(
         [&] {
-          stage_.pass(milliseconds(500));
+          stage_.pass(milliseconds(stage_.plan.dense ? 100 : 500));
           const bool has_acted = operator_.act();
           trace_losses();
           std::string left = has_acted ? "the operator does not come to an end"
@@ -223,7 +197,7 @@ class Run {
       for (const client::Finding& finding : operator_.findings())
         if (std::ranges::count(finding.remedies, client::remedy::acknowledge_loss, &client::Remedy::action) > 0) {
           stage_.call(client::AcknowledgeLoss{stage_.one_in(2) ? "" : stage_.any_of(images_).name});
-          stage_.pass(seconds(1));
+          stage_.pass(milliseconds(stage_.plan.dense ? 100 : 1000));
           break;
         }
       return obstacle({"MIRROR_DAMAGED", "MIRROR_LAG"});
@@ -244,7 +218,9 @@ class Run {
     if (protection_ && !(protection_->back_up() && protection_->sync(seconds(60))))
       stage_.fail("protection does not resume", Violation::Class::liveness);
     Image& image = images_.front();
-    if (!guest_.fill(image, 0, stage_.plan.objects)) stage_.fail("a healthy cluster refuses writes");
+    const std::uint32_t objects = stage_.plan.dense ? 1 : stage_.plan.objects;
+    image.cells.resize(std::size_t{objects} * cells_per_object);
+    if (!guest_.fill(image, 0, objects)) stage_.fail("a healthy cluster refuses writes");
     read_and_check(stage_, image);
     stage_.await([&] {
       std::string left;
@@ -280,9 +256,9 @@ class Run {
   Remnants remnants_{stage_, images_};
   Hardware hardware_{stage_, guest_, remnants_};
   Operator operator_{stage_, hardware_};
+  Snapshotter snapshotter_{stage_, images_, hardware_};
   std::optional<Protection> protection_;
   std::vector<Readings> last_readings_;  // by image
-  std::uint32_t snapshots_ = 0;
   std::uint64_t checked_ = 0, lost_ = 0;  // cells
 };
 

@@ -3,6 +3,7 @@
 // - Every wrong or failing block is in the loss record, whenever a read looks.
 // - In the end, every block whose newest flushed write is physically left reads right (remnants.hpp).
 // - The check is healthy only if all blocks are right, and following its advice makes it so.
+// - The footprint of a very large VDI covers every object that has been written.
 //
 // Not checked: NBD, unflushed writes, the log's own invariants, and damaged drives. Other runs have those.
 #pragma once

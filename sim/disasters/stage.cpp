@@ -58,8 +58,8 @@ void Stage::wait_for(const std::function<bool()>& event) {
   while (!event() && !failed()) step(worlds_);
 }
 
-bool Stage::until(const std::function<bool()>& condition, Time limit) {
-  for (const Time end = now + limit; !failed(); pass(milliseconds(50))) {
+bool Stage::until(const std::function<bool()>& condition, Time limit, Time every) {
+  for (const Time end = now + limit; !failed(); pass(every)) {
     if (condition()) return true;
     if (now >= end) break;
   }

@@ -41,7 +41,10 @@ class Stage : public Scheduler {
   Stage(std::uint64_t seed, const Words& words, TraceSink* trace_sink);
   explicit Stage(Plan given);
 
-  std::uint32_t below(std::size_t bound) { return static_cast<std::uint32_t>(decisions.choose(Site::operate, bound)); }
+  // A branch of the search reseeds only the choices of a world, so a dense run uses those.
+  std::uint32_t below(std::size_t bound) {
+    return static_cast<std::uint32_t>((plan.dense ? main().decisions : decisions).choose(Site::operate, bound));
+  }
   bool one_in(std::uint32_t odds) { return below(odds) == 0; }
   auto& any_of(auto& range) { return *std::next(std::begin(range), below(std::size(range))); }
 
@@ -49,7 +52,7 @@ class Stage : public Scheduler {
   // These let time pass, so no timer may call them.
   void pass(Time length);
   void wait_for(const std::function<bool()>& event);
-  bool until(const std::function<bool()>& condition, Time limit);
+  bool until(const std::function<bool()>& condition, Time limit, Time every = milliseconds(50));
   // Fails the run unless `obstacle` returns nothing in time.
   void await(const std::function<std::string()>& obstacle, Time limit = seconds(120));
   Reply call(Datacenter& site, const NodeMachine& machine, const std::string& encoded);

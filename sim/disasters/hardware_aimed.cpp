@@ -1,0 +1,95 @@
+// The failures and repairs that a sequence aims at given drives.
+#include <algorithm>
+
+#include "sim/disasters/hardware.hpp"
+
+namespace sd::sim::disasters {
+
+bool Hardware::interrupt(Drive drive, bool with_node) {
+  NodeMachine& victim = machine(drive.first);
+  if (!victim.running()) return false;
+  if (!with_node && drive.second != 0)
+    fail_drive(victim, drive.second, when_repaired, false);
+  else if (keeps_majority_without(victim) && may_stop(victim))
+    fail_node(victim, stage_.plan.returns && !stage_.plan.mild && stage_.one_in(8) ? never : when_repaired);
+  else
+    return false;
+  return true;
+}
+
+bool Hardware::lose(Drive drive) {
+  NodeMachine& victim = machine(drive.first);
+  if (!victim.running() || drives_.contains(drive)) return true;
+  if (drive.second != 0 && (stage_.plan.mild || !stage_.one_in(3) || !may_stop(victim)))
+    fail_drive(victim, drive.second, draw_return(), stage_.plan.restarts && stage_.one_in(2));
+  else if (may_stop(victim) && !stage_.plan.mild)
+    fail_node(victim, draw_return());
+  else
+    return false;
+  return true;
+}
+
+void Hardware::bring_back(Drive drive) {
+  const MachineId node = drive.first;
+  if (nodes_.contains(node)) {
+    if (is_dead(node)) return;
+    start(node);
+    await_open(machine(node));
+  } else if (is_to_salvage(drive) && machine(node).running()) {
+    drives_[drive] = 0;
+    stage_.trace("operator", "takes back the drives of " + machine(node).name());
+    take_back(node);
+  }
+}
+
+std::optional<Drive> Hardware::repair_one() {
+  std::vector<Drive> broken;
+  for (const auto& [node, back] : nodes_)
+    if (back == when_repaired) broken.emplace_back(node, 0);
+  for (const auto& [drive, back] : drives_)
+    if (back == when_repaired) broken.push_back(drive);
+  if (broken.empty()) return {};
+  const Drive chosen = stage_.any_of(broken);
+  stage_.trace("faults", NodeMachine::drive_path(chosen.first, chosen.second) + " works again");
+  if (is_dead(chosen.first)) {
+    for (const Drive& drive : broken)
+      if (drive.first == chosen.first) drives_[drive] = 0;
+  } else {
+    (chosen.second == 0 ? nodes_[chosen.first] : drives_[chosen]) = 0;
+  }
+  return chosen;
+}
+
+void Hardware::rebuild(MachineId node) {
+  NodeMachine& victim = machine(node);
+  if (!victim.running() || victim.disks_in_use().size() < 2 || !keeps_majority_without(victim)) return;
+  stage_.trace("faults", victim.name() + " is rebuilt");
+  assess();
+  victim.die(false);
+  victim.lose_directory();
+  drives_[{node, 0}] = never;
+  assess();
+  drives_.erase({node, 0});
+  for (std::uint8_t number = 1; number < victim.drives(); ++number)
+    if (is_to_salvage({node, number})) victim.disk.reconnect(number);
+  victim.start();
+  await_open(victim);
+  for (const std::uint8_t number : victim.disks_in_use()) drives_.erase({node, number});
+  has_lost_a_witness = true;
+}
+
+void Hardware::restart(NodeMachine& victim, bool without_last_drive) {
+  victim.die(false);
+  guest_.last_restart = stage_.now;
+  victim.start(without_last_drive);
+  await_open(victim);
+}
+
+void Hardware::leave_space(MachineId node, std::uint64_t bytes) {
+  NodeMachine& its = machine(node);
+  stage_.trace("faults", its.name() + " has " + std::to_string(bytes) + " bytes left");
+  its.disk.config.capacity = its.disk.used() + bytes;
+  if (its.running()) its.tell_space();
+}
+
+}  // namespace sd::sim::disasters

@@ -1,0 +1,239 @@
+#include "sim/disasters/sequence.hpp"
+
+#include <algorithm>
+
+#include "core/node/node_invariants.hpp"
+#include "sim/disasters/reader.hpp"
+
+namespace sd::sim::disasters {
+
+void Sequence::run() {
+  const Plan& plan = stage_.plan;
+  const std::size_t voters = std::min((plan.cluster.nodes - 1) | 1U, 5U);
+  stage_.until([&] { return status_of(*stage_.main().world.nodes[0]).voters.size() >= voters; }, seconds(3));
+  if (plan.snapshots && stage_.one_in(2)) change();
+  choose_target();
+  for (std::uint32_t left = plan.twice && !plan.mild && !plan.directories ? 2 : 1; left > 0; --left) {
+    operator_.pauses_recovery = plan.late_recovery;
+    if (plan.late_recovery) let_operator_work();
+    plan.mild ? lose_one_drive() : lose_replicas();
+    operator_.gives_up_early = plan.hasty;
+    await_membership();
+    let_operator_work();
+    if (std::exchange(operator_.pauses_recovery, false)) let_operator_work();
+    if (left > 1) change();
+    use_vdi(plan.snapshots ? 4 : 2);
+    if (left == 1 || stage_.one_in(2)) check();
+    if (left > 1 && stage_.one_in(4)) choose_target();
+  }
+  repair();
+}
+
+// --- Failures
+
+void Sequence::lose_replicas() {
+  const Plan& plan = stage_.plan;
+  std::vector<Drive> outdated = outdate_replicas();
+  guest_.has_met_disaster = true;
+  if (plan.directories) {
+    bring_back(outdated);
+    return hardware_.lose_directories();
+  }
+  std::vector<Drive> victims = holders();
+  const std::size_t needed = plan.cluster.copies - std::min<std::size_t>(plan.cluster.copies - 1, outdated.size());
+  if (plan.coded && target_.is_data() && victims.size() > needed && !stage_.one_in(4)) victims.resize(needed);
+  if (victims.empty() || stage_.one_in(plan.indexes ? 3 : 8))
+    victims.emplace_back(stage_.below(plan.cluster.nodes - plan.cluster.gateways), 0);
+  // The outdated replicas return before one of the failures, after all, or only with the repairs.
+  std::size_t until_return = stage_.one_in(plan.drives ? 2 : 6) ? stage_.below(victims.size()) : victims.size();
+  for (const Drive& victim : victims) {
+    if (until_return-- == 0) bring_back(outdated);
+    if (plan.full_drives && stage_.one_in(2)) hardware_.leave_space(victim.first, 512U << 10);
+    if (hardware_.lose(victim)) continue;
+    bring_back(outdated);
+    await_membership();
+    hardware_.lose(victim);
+  }
+  if (plan.rebuilds && !outdated.empty()) hardware_.rebuild(outdated.front().first);
+  if (plan.majority) lose_majority();
+  if (!stage_.one_in(plan.majority ? 3 : 5)) bring_back(outdated);
+}
+
+std::vector<Drive> Sequence::outdate_replicas() {
+  const Plan& plan = stage_.plan;
+  std::vector<Drive> outdated;
+  const std::uint32_t count = stage_.one_in(4) ? 0 : plan.drives && stage_.one_in(2) ? 2 : 1;
+  for (std::uint32_t i = 0; i < count; ++i) {
+    std::vector<Drive> all = holders();
+    if (all.empty()) all.emplace_back(stage_.below(plan.cluster.nodes - plan.cluster.gateways), 0);
+    const bool with_node = i > 0 || (count == 1 && !plan.rebuilds && stage_.one_in(plan.late_recovery ? 3 : 2));
+    if ((with_node && plan.cluster.copies == 1) || !hardware_.interrupt(all.front(), with_node)) break;
+    outdated.push_back(all.front());
+    await_membership();
+    change();
+    use_vdi(plan.snapshots ? 1 : 0);
+    if (plan.majority && stage_.one_in(2)) stage_.call(client::VdiCreate{"n" + std::to_string(++created_), 1U << 20});
+    await_rest();
+  }
+  if (!plan.full_drives || outdated.empty() || stage_.one_in(3)) return outdated;
+  // It has no space to catch up, so writes go on without it.
+  hardware_.leave_space(outdated.back().first, 512U << 10);
+  hardware_.bring_back(outdated.back());
+  outdated.pop_back();
+  await_membership();
+  change();
+  return outdated;
+}
+
+void Sequence::bring_back(std::vector<Drive>& outdated) {
+  for (const Drive& drive : std::exchange(outdated, {})) hardware_.bring_back(drive);
+}
+
+// A survivor that restarts cannot know whether the others went on without it.
+void Sequence::lose_majority() {
+  for (const auto& machine : stage_.main().world.nodes)
+    if (2 * stage_.main().serving().size() > stage_.plan.cluster.nodes) hardware_.lose({machine->id(), 0});
+  for (const auto& machine : stage_.main().world.nodes)
+    if (machine->running() && stage_.one_in(2)) hardware_.restart(*machine);
+}
+
+// Within the redundancy: nodes are only away afterwards, and all return.
+void Sequence::lose_one_drive() {
+  const Config& config = stage_.plan.cluster;
+  const auto any_storing = [&] { return stage_.main().world.nodes[stage_.below(config.nodes - config.gateways)].get(); };
+  if (config.nodes - config.gateways > config.strips() && !stage_.one_in(4))
+    stage_.call(client::NodeDrain{any_storing()->standing().id, true});
+  guest_.has_met_disaster = true;
+  const std::vector<Drive> victims = holders();
+  if (victims.empty()) return;
+  hardware_.lose(victims.front());
+  for (std::uint32_t left = 1 + stage_.below(2); left > 0; --left) {
+    await_membership();
+    const Drive absent{any_storing()->id(), 0};
+    if (!hardware_.interrupt(absent, true)) continue;
+    await_membership();
+    NodeMachine& restarted = *stage_.main().world.nodes[victims.front().first];
+    if (restarted.running()) hardware_.restart(restarted);
+    hardware_.bring_back(absent);
+  }
+}
+
+void Sequence::repair() {
+  const Plan& plan = stage_.plan;
+  while (const std::optional<Drive> repaired = hardware_.repair_one()) {
+    const bool meets_writes = stage_.one_in(plan.coded ? 3 : 8);
+    if (meets_writes) {
+      guest_.begin_changes(images_.front());
+      stage_.pass(milliseconds(1) << stage_.below(8));
+    }
+    const bool is_full = plan.full_drives && stage_.one_in(2);
+    if (is_full) hardware_.leave_space(repaired->first, 0);
+    if (is_full || stage_.one_in(2)) hardware_.bring_back(*repaired);
+    if (is_full) {
+      await_rest();
+      hardware_.free_space();
+    }
+    if (stage_.one_in(4)) continue;
+    let_operator_work();
+    guest_.pause();
+    if (stage_.one_in(2)) check();
+    if (stage_.one_in(4)) use_vdi(2);
+  }
+}
+
+// --- Aiming
+
+void Sequence::choose_target() {
+  const cluster::State& state = stage_.main().state();
+  const cluster::Vdi* vdi = state.find(images_.front().name);
+  if (!vdi) return;
+  const Vid vid = vdi->parent != 0 && stage_.one_in(stage_.plan.indexes ? 4 : 2) ? vdi->parent : vdi->vid;
+  target_ = stage_.plan.indexes ? Oid::index_object(vid, 0) : Oid::data(vid, stage_.plan.objects - 1);
+}
+
+std::vector<Drive> Sequence::holders() {
+  std::vector<Drive> all;
+  for (const auto& machine : stage_.main().world.nodes) {
+    if (!machine->running() || !status_of(*machine).open) continue;
+    NodeInvariants::each_store(*machine->node(), [&](std::uint8_t number, const Store& store) {
+      if (number < machine->drives() && !machine->disk.has_failed(number) && store.ready() &&
+          (store.holds(target_) || store.holds(target_.remains())))
+        all.insert(all.begin() + stage_.below(all.size() + 1), {machine->id(), number});
+    });
+  }
+  return all;
+}
+
+// --- Using the VDI
+
+void Sequence::change() {
+  guest_.pause();
+  guest_.begin_changes(images_.front());
+  guest_.pause();
+}
+
+void Sequence::use_vdi(std::uint32_t most_steps) {
+  const Plan& plan = stage_.plan;
+  const bool takes_snapshots = plan.snapshots && !plan.majority;  // a log that is replaced may not have them
+  guest_.pause();
+  for (std::uint32_t left = stage_.below(most_steps + 1); left > 0 && !stage_.failed(); --left) {
+    const std::uint32_t choice = stage_.below(8);
+    if (choice < 2 && takes_snapshots) {
+      snapshotter_.hide_entry();
+    } else if (choice == 2 && takes_snapshots) {
+      snapshotter_.change();
+    } else if (choice == 3 && plan.restarts) {
+      hardware_.restart_one();
+      await_membership();
+    } else if (choice >= 6 && plan.conversions && !plan.mirror) {
+      stage_.call(client::VdiFlatten{images_.front().name, plan.objects});
+    } else {
+      change();
+    }
+    await_rest();
+  }
+}
+
+void Sequence::check() {
+  guest_.pause();
+  if (protection_ && protection_->sync(seconds(1)) && !stage_.plan.majority && stage_.one_in(2)) protection_->back_up();
+  read_and_check(stage_, stage_.one_in(2) ? images_.front() : stage_.any_of(images_));
+}
+
+// --- Waiting
+
+// Until the log says which nodes run. Without a majority it never does.
+void Sequence::await_membership() {
+  Datacenter& site = stage_.main();
+  const auto is_known = [&] {
+    const auto running = std::ranges::count_if(site.world.nodes, &NodeMachine::running);
+    const auto up = std::ranges::count_if(site.state().members, [](const auto& each) { return each.second.up; });
+    return running == up && running == std::ssize(site.serving());
+  };
+  stage_.until(is_known, seconds(3));
+  await_rest();
+}
+
+// Until the log has stood still for longer than an owner waits before it removes an empty object.
+void Sequence::await_rest() {
+  std::uint64_t applied = 0;
+  stage_.until([&] { return std::exchange(applied, stage_.main().state().applied) == stage_.main().state().applied; },
+               seconds(2), milliseconds(120));
+}
+
+// Until recovery has ended, or for a while after the last remedy.
+void Sequence::let_operator_work() {
+  const Time end = stage_.now + seconds(10);
+  for (Time acted_at = stage_.now; stage_.now < end && !stage_.failed(); await_rest()) {
+    if (operator_.act()) acted_at = stage_.now;
+    const cluster::State& state = stage_.main().state();
+    const auto is_due = [&](const auto& each) {
+      return loss_of(state, each.first) && is_audit_due(state, *state.find(each.first), each.second);
+    };
+    const bool is_done = state.epochs.size() == 1 && std::ranges::none_of(state.losses, is_due) &&
+                         !stage_.main().serving().empty();
+    if (stage_.now > acted_at + (is_done || operator_.pauses_recovery ? 0 : milliseconds(1500))) return;
+  }
+}
+
+}  // namespace sd::sim::disasters

@@ -1,0 +1,61 @@
+// The disaster of a dense run: a random sequence of steps that aims at the replicas of one object or index.
+//
+// Some replicas miss changes, the others are lost, and the operator declares that. The VDI is used again, a further
+// loss may follow, and what can be repaired returns piece by piece. Each step waits for its effect, not for a time.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "sim/disasters/operator.hpp"
+#include "sim/disasters/protection.hpp"
+#include "sim/disasters/snapshotter.hpp"
+
+namespace sd::sim::disasters {
+
+class Sequence {
+ public:
+  Sequence(Stage& stage, Images& images, Guest& guest, Hardware& hardware, Operator& admin, Snapshotter& snapshotter,
+           std::optional<Protection>& protection)
+      : stage_(stage),
+        images_(images),
+        guest_(guest),
+        hardware_(hardware),
+        operator_(admin),
+        snapshotter_(snapshotter),
+        protection_(protection) {}
+
+  void run();
+
+ private:
+  void lose_replicas();
+  void lose_one_drive();
+  std::vector<Drive> outdate_replicas();
+  void bring_back(std::vector<Drive>& outdated);
+  void lose_majority();
+  void repair();
+
+  void choose_target();
+  // The drives of running nodes that store it, in random order.
+  std::vector<Drive> holders();
+
+  void change();
+  void use_vdi(std::uint32_t most_steps);
+  void check();
+
+  void await_membership();
+  void await_rest();
+  void let_operator_work();
+
+  Stage& stage_;
+  Images& images_;
+  Guest& guest_;
+  Hardware& hardware_;
+  Operator& operator_;
+  Snapshotter& snapshotter_;
+  std::optional<Protection>& protection_;
+  Oid target_;
+  std::uint32_t created_ = 0;  // VDIs
+};
+
+}  // namespace sd::sim::disasters
