@@ -37,8 +37,8 @@ Guest::Change Guest::draw() {
 Guest::Change Guest::draw_in(Image& image, std::size_t object, Kind kind) {
   const std::size_t base = object * cells_per_object;
   if (kind == Kind::trim && !stage_.one_in(4)) return {&image, base, base + cells_per_object, kind};
-  const auto [first, end] = stage_.any_of(guests::runs);
-  const std::size_t unit = stage_.one_in(24) ? 1 : 2;
+  const auto [first, end] = kind == Kind::zeros ? guests::runs.front() : stage_.any_of(guests::runs);
+  const std::size_t unit = stage_.one_in(has_met_disaster || !stage_.plan.snapshots ? 24 : 3) ? 1 : 2;
   const std::size_t from = first + unit * stage_.below((end - first) / unit);
   return {&image, base + from, base + from + unit * (1 + stage_.below((end - from) / unit)), kind};
 }
@@ -54,17 +54,30 @@ void Guest::begin(const Change& change) {
 }
 
 void Guest::begin_changes(Image& image) {
-  const bool trims_all = stage_.plan.trims && stage_.one_in(3);
+  const bool trims_all = stage_.plan.trims && stage_.one_in(2);
   for (std::size_t object = 0; object < stage_.plan.objects; ++object) {
     const std::size_t base = object * cells_per_object;
     const Kind kind = stage_.plan.trims && stage_.one_in(3)   ? Kind::trim
-                      : stage_.plan.coded && stage_.one_in(4) ? Kind::zeros
+                      : stage_.plan.coded && stage_.one_in(stage_.plan.snapshots ? 2 : 8) ? Kind::zeros
                       : stage_.one_in(8)                      ? static_cast<Kind>(stage_.below(4))
                                                               : Kind::flushed;
     if (trims_all)
       begin({&image, base, base + cells_per_object, Kind::trim});
     else if (!stage_.one_in(5))
       begin(draw_in(image, object, kind));
+  }
+}
+
+void Guest::begin_unused_trims(Image& image) {
+  const std::vector<NodeMachine*> serving = stage_.main().serving();
+  for (std::uint64_t end = 1; end <= stage_.plan.objects && !serving.empty(); ++end) {
+    ++begun_;
+    // The index may now name an object that stores nothing.
+    for (Cell& cell : std::span(image.cells).subspan((end - 1) * cells_per_object, cells_per_object))
+      cell.may_be_hidden = true;
+    stage_.main().send(*stage_.any_of(serving),
+                       client::VdiDiscard{image.name, end * limits::object_size - limits::piece_size, limits::piece_size},
+                       [this](const Reply&) { --begun_; });
   }
 }
 

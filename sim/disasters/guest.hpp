@@ -22,6 +22,8 @@ class Guest {
   bool fill_thinly(Image& image);
   // Sends one change to most objects of the VDI at once. `pause` waits for them.
   void begin_changes(Image& image);
+  // Likewise a trim of the last piece of each object, where no cell is.
+  void begin_unused_trims(Image& image);
   [[nodiscard]] std::uint64_t writes() const { return writes_; }
 
   bool has_met_disaster = false;

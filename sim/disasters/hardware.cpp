@@ -5,7 +5,7 @@
 namespace sd::sim::disasters {
 
 Time Hardware::draw_return() {
-  if (stage_.plan.dense) return !stage_.plan.returns || stage_.one_in(3) ? never : when_repaired;
+  if (stage_.plan.dense) return !stage_.plan.returns || stage_.one_in(stage_.plan.coded && stage_.plan.salvages ? 3 : 5) ? never : when_repaired;
   return !stage_.plan.returns || stage_.one_in(3)
              ? never
              : stage_.now + seconds(stage_.one_in(3) ? 2 + stage_.below(6) : 10 + stage_.below(30));
@@ -29,7 +29,11 @@ void Hardware::assess() {
 }
 
 bool Hardware::keeps_majority_without(const NodeMachine& machine) const {
-  const std::vector<NodeMachine*> serving = stage_.main().serving();
+  std::vector<NodeMachine*> serving = stage_.main().serving();
+  // One that has just started will vote too, and has not caught up yet.
+  for (const auto& each : stage_.main().world.nodes)
+    if (stage_.plan.dense && stage_.main().is_current(*each) && status_of(*each).open && !status_of(*each).has_lost_log)
+      serving.push_back(each.get());
   const auto is_up = [&](NodeId voter) {
     return std::ranges::any_of(
         serving, [&](const NodeMachine* each) { return each != &machine && each->standing().id == voter; });
@@ -83,7 +87,7 @@ void Hardware::fail_node(NodeMachine& victim, Time back) {
     back = when_repaired;
   nodes_[victim.id()] = back;
   stage_.trace("faults", victim.name() + (back == never ? " is dead" : " fails"));
-  const bool is_salvageable = stage_.plan.dense && !stage_.one_in(4);
+  const bool is_salvageable = stage_.plan.dense && !stage_.one_in(stage_.plan.coded ? 3 : 8);
   for (const std::uint8_t number : victim.disks_in_use())
     if (back == never && stage_.plan.returns && (is_salvageable || stage_.one_in(2)))
       drives_[{victim.id(), number}] = is_salvageable ? when_repaired : draw_return();
@@ -186,13 +190,15 @@ void Hardware::strike(const std::function<void()>& meanwhile) {
 
 void Hardware::restart_one() {
   NodeMachine& victim = *stage_.any_of(stage_.main().world.nodes);
-  if (!stage_.main().is_current(victim)) return;
-  const bool by_power = stage_.one_in(3);
+  if (stage_.main().is_current(victim)) crash(victim, stage_.one_in(3));
+}
+
+void Hardware::crash(NodeMachine& victim, bool by_power) {
   if (by_power) assess();
   victim.die(by_power);
   guest_.last_restart = stage_.now;
   if (by_power) assess();
-  stage_.pass(milliseconds(stage_.below(stage_.plan.dense ? 100 : 1500)));
+  stage_.pass(milliseconds(stage_.below(stage_.plan.dense ? 2 : 1500)));
   victim.start();
 }
 

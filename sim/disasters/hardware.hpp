@@ -63,6 +63,7 @@ class Hardware {
   void fail_drive(NodeMachine& victim);
   void fail_drive(NodeMachine& victim, std::uint8_t number, Time back, bool while_down);
   void fail_node(NodeMachine& victim, Time back);
+  void crash(NodeMachine& victim, bool by_power);
   void fail_one(bool for_long);
   void await_open(NodeMachine& node);
   void rebuild_without_a_drive(NodeMachine& victim);

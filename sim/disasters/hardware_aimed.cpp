@@ -18,15 +18,19 @@ bool Hardware::interrupt(Drive drive, bool with_node) {
 }
 
 bool Hardware::lose(Drive drive) {
+  const Plan& plan = stage_.plan;
   NodeMachine& victim = machine(drive.first);
   if (!victim.running() || drives_.contains(drive)) return true;
-  if (drive.second != 0 && (stage_.plan.mild || !stage_.one_in(3) || !may_stop(victim)))
-    fail_drive(victim, drive.second, draw_return(), stage_.plan.restarts && stage_.one_in(2));
-  else if (may_stop(victim) && !stage_.plan.mild)
-    fail_node(victim, draw_return());
-  else
-    return false;
-  return true;
+  const bool may_take_node = !plan.mild && may_stop(victim);
+  if (drive.second != 0 && (!may_take_node || !stage_.one_in(6))) {
+    const bool while_down = plan.restarts && stage_.one_in(2);
+    fail_drive(victim, drive.second, draw_return(), while_down);
+    if (plan.restarts && !while_down && !plan.mild && !stage_.one_in(4)) crash(victim, true);
+    await_open(victim);
+    return true;
+  }
+  if (may_take_node) fail_node(victim, plan.salvages ? never : draw_return());
+  return may_take_node;
 }
 
 void Hardware::bring_back(Drive drive) {
@@ -62,7 +66,7 @@ std::optional<Drive> Hardware::repair_one() {
 
 void Hardware::rebuild(MachineId node) {
   NodeMachine& victim = machine(node);
-  if (!victim.running() || victim.disks_in_use().size() < 2 || !keeps_majority_without(victim)) return;
+  if (!victim.running() || (victim.disks_in_use().size() < 2 && !has_drives_to_salvage(node)) || !keeps_majority_without(victim)) return;
   stage_.trace("faults", victim.name() + " is rebuilt");
   assess();
   victim.die(false);

@@ -132,8 +132,9 @@ bool Operator::apply(const client::Remedy& remedy) {
 }
 
 bool Operator::dismiss(NodeMachine& machine, const client::Remedy& remedy) {
+  const bool keeps_directory = !stage_.plan.directories && !stage_.plan.rebuilds;  // which has the list of drives
   const auto last = static_cast<std::uint8_t>(machine.drives() - 1);
-  if (remedy.subject == NodeMachine::drive_path(last) && machine.disk.has_failed(last) && stage_.one_in(2)) {
+  if (remedy.subject == NodeMachine::drive_path(last) && machine.disk.has_failed(last) && keeps_directory && stage_.one_in(2)) {
     if (status_of(machine).misses_disk) return false;
     hardware_.restart(machine, true);
     if (machine.running() && status_of(machine).open &&

@@ -26,7 +26,7 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 35},
                           Row{"mirror", &Plan::mirror, 8}};
 constexpr std::array dense_rows{Row{"dense", &Plan::dense, 94}, Row{"indexes", &Plan::indexes, 40},
                                 Row{"late_recovery", &Plan::late_recovery, 25}, Row{"rebuilds", &Plan::rebuilds, 5},
-                                Row{"mild", &Plan::mild, 0}};
+                                Row{"salvages", &Plan::salvages, 10}, Row{"wide", &Plan::wide, 10}, Row{"mild", &Plan::mild, 0}};
 constexpr auto all_rows = [] {
   std::array<Row, rows.size() + dense_rows.size()> all{};
   std::ranges::copy(dense_rows, std::ranges::copy(rows, all.begin()).out);
@@ -35,22 +35,26 @@ constexpr auto all_rows = [] {
 constexpr Switches<Plan> switches{all_rows};
 
 // A dense run has one topic: switches that need each other. The seed draws the others.
-constexpr std::string_view plain = "majority=0 directories=0 full_drives=0 mirror=0 twice=0 hasty=1 ";
+constexpr std::string_view plain =
+    "majority=0 directories=0 full_drives=0 mirror=0 twice=0 coded=0 drives=0 conversions=0 hasty=1 returns=1 ";
 constexpr std::array topics{
-    "indexes=1 snapshots=1 trims=1 returns=1 drives=0 coded=0",
-    "indexes=1 snapshots=1 trims=1 returns=1 drives=0 coded=0",
-    "indexes=1 trims=1 returns=1 snapshots=0",
-    "indexes=1 snapshots=1 coded=1",
-    "indexes=1 snapshots=0 returns=1 drives=0 coded=1",
-    "indexes=0 twice=1 returns=1 snapshots=0 trims=0 coded=0",
-    "indexes=0 twice=1 returns=1 snapshots=0 trims=0",
-    "indexes=0 full_drives=1 extents=0 returns=1 snapshots=0 trims=0 coded=0",
-    "indexes=0 drives=1 late_recovery=1 returns=1 snapshots=0 trims=0 coded=0",
-    "indexes=0 drives=1 rebuilds=1 snapshots=0",
-    "majority=1 returns=1 drives=0",
-    "mild=1 late_recovery=1 snapshots=0",
+    "indexes=1 snapshots=1 trims=1 salvages=0",
+    "indexes=1 snapshots=1 trims=1 salvages=0 wide=0",
+    "indexes=1 snapshots=0 trims=1 salvages=0",
+    "indexes=1 snapshots=1 trims=0 coded=1 wide=1 returns=0",
+    "indexes=1 snapshots=0 trims=1 coded=1 wide=1",
+    "indexes=0 snapshots=0 trims=0 twice=1 salvages=1 wide=0",
+    "indexes=0 snapshots=0 trims=0 twice=1 salvages=1 coded=1 drives=1 late_recovery=0",
+    "indexes=0 snapshots=0 trims=0 full_drives=1 extents=0 wide=0",
+    "indexes=0 snapshots=0 trims=0 full_drives=1 extents=0 wide=0 drives=1 salvages=0",
+    "indexes=0 snapshots=0 trims=0 drives=1 late_recovery=1 restarts=1 wide=0",
+    "indexes=0 snapshots=0 trims=0 drives=1 late_recovery=1 restarts=1 wide=0",
+    "indexes=0 snapshots=0 trims=0 rebuilds=1",
+    "majority=1 snapshots=0 trims=1 salvages=0 wide=0",
+    "majority=1 snapshots=0 trims=0 salvages=0 coded=1 wide=1",
+    "mild=1 snapshots=0 trims=0 late_recovery=1",
     "indexes=0 snapshots=1 conversions=1",
-    "mirror=1 returns=0",
+    "indexes=0 mirror=1 returns=0 wide=0",
 };
 
 Words words_of_topic(std::uint64_t number) {
@@ -65,18 +69,19 @@ Words words_of_topic(std::uint64_t number) {
 void make_dense(Plan& plan, const auto& below) {
   if (plan.mild) plan.majority = plan.directories = plan.full_drives = plan.rebuilds = false;
   plan.drives = plan.drives || plan.mild || plan.rebuilds;
-  plan.huge = plan.huge && !plan.snapshots;  // their removal visits every index entry
   plan.objects = plan.mirror ? 2 : (plan.indexes ? 2 : 4) + below(6);
   Config& config = plan.cluster;
   config.data_strips = plan.coded ? 2 + below(8) / 7 : 1;
-  config.copies = below(plan.majority ? 2 : 10) == 0 ? 3 : plan.coded || plan.mild || below(12) != 0 ? 2 : 1;
-  config.disks = plan.drives || plan.directories ? 2 + (below(3) + 1) / 2 : 1;
-  const std::uint32_t storing = std::max(config.strips(), 2U) + (plan.twice ? 1 : 0) + below(plan.indexes ? 3 : 2);
-  const std::uint32_t least = plan.directories ? 1 : plan.majority || (plan.drives && below(3) != 0) ? 3 : 5;
+  config.copies = below(plan.majority && !plan.coded ? 2 : 16) == 0 ? 3 : plan.coded || plan.mild || below(16) != 0 ? 2 : 1;
+  config.disks = plan.drives || plan.directories ? 2 + (below(6) == 0 ? 0 : 1) : 1;
+  if (plan.rebuilds && below(4) != 0) config.disks = 2;
+  const std::uint32_t spare = plan.wide ? 2 + below(2) : plan.twice || plan.mild ? 1 + below(4) / 3 : plan.indexes ? below(3) : below(4) / 3;
+  const std::uint32_t storing = std::max(config.strips(), 2U) + spare;
+  const std::uint32_t least = plan.directories ? 1 : plan.majority || (plan.drives && !plan.rebuilds && below(4) != 0) ? 3 : 5;
   config.zones = config.nodes = std::max(storing, least);
   config.gateways = config.nodes - storing;
   config.grace_ms = below(5) == 0 ? 1000 * below(3) : 600'000;
-  config.trims = true;
+  config.trims = below(4) != 0;
   config.journal_bytes = 1U << 20;
   config.lease = milliseconds(600);
   config.lease_margin = milliseconds(100);
@@ -93,12 +98,12 @@ Plan draw_plan(Decisions& decisions, const Words& words) {
   const auto dense_below = [&](std::uint32_t bound) {
     return static_cast<std::uint32_t>(decisions.choose(Site::config, bound));
   };
-  Words wishes = planning::words_of_topic(dense_below(planning::topics.size() + 2));
+  Words wishes = planning::words_of_topic(dense_below(planning::topics.size() + 3));
   if (dense_below(8) == 0) wishes.emplace_back("huge=1");
   wishes.insert(wishes.end(), words.begin(), words.end());
   Plan plan = planning::switches.draw(dense_below, wishes);
   if (!plan.dense) plan = Switches<Plan>{planning::rows}.draw(below, words);
-  plan.huge = plan.huge && !plan.mirror && !plan.conversions;
+  plan.huge = plan.huge && !plan.mirror && !plan.conversions && !(plan.dense && plan.snapshots);  // too slow
   plan.objects = plan.mirror ? 3 + below(2) : 4 + below(5);
   Config& config = plan.cluster;
   config.scripted = config.measures = true;

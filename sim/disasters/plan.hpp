@@ -30,6 +30,8 @@ struct Plan {
   bool indexes = false;        // it aims at the replicas of an index, instead of those of a data object
   bool late_recovery = false;  // recovery is switched off during the failures
   bool rebuilds = false;       // single nodes lose their data directories
+  bool salvages = false;       // what is lost never returns to its node, but can often be salvaged
+  bool wide = false;           // many nodes store data, so that an object can outlive its index
   bool mild = false;           // only one drive is lost, so the operator gives up no data
 };
 

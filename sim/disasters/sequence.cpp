@@ -11,7 +11,7 @@ void Sequence::run() {
   const Plan& plan = stage_.plan;
   const std::size_t voters = std::min((plan.cluster.nodes - 1) | 1U, 5U);
   stage_.until([&] { return status_of(*stage_.main().world.nodes[0]).voters.size() >= voters; }, seconds(3));
-  if (plan.snapshots && stage_.one_in(2)) change();
+  for (std::uint32_t left = plan.snapshots ? stage_.below(2) + (plan.coded ? 2 : 0) : 0; left > 0; --left) change();
   choose_target();
   for (std::uint32_t left = plan.twice && !plan.mild && !plan.directories ? 2 : 1; left > 0; --left) {
     operator_.pauses_recovery = plan.late_recovery;
@@ -22,9 +22,11 @@ void Sequence::run() {
     let_operator_work();
     if (std::exchange(operator_.pauses_recovery, false)) let_operator_work();
     if (left > 1) change();
-    use_vdi(plan.snapshots ? 4 : 2);
+    if (plan.snapshots && plan.trims && !plan.majority && stage_.one_in(2)) snapshotter_.hide_entry();
+    await_rest();
+    use_vdi(plan.snapshots ? 3 : 1);
     if (left == 1 || stage_.one_in(2)) check();
-    if (left > 1 && stage_.one_in(4)) choose_target();
+    if (left > 1 && stage_.one_in(8)) choose_target();
   }
   repair();
 }
@@ -35,54 +37,67 @@ void Sequence::lose_replicas() {
   const Plan& plan = stage_.plan;
   std::vector<Drive> outdated = outdate_replicas();
   guest_.has_met_disaster = true;
+  if (plan.majority && !plan.directories) return lose_majority(outdated);
   if (plan.directories) {
     bring_back(outdated);
     return hardware_.lose_directories();
   }
-  std::vector<Drive> victims = holders();
-  const std::size_t needed = plan.cluster.copies - std::min<std::size_t>(plan.cluster.copies - 1, outdated.size());
-  if (plan.coded && target_.is_data() && victims.size() > needed && !stage_.one_in(4)) victims.resize(needed);
-  if (victims.empty() || stage_.one_in(plan.indexes ? 3 : 8))
-    victims.emplace_back(stage_.below(plan.cluster.nodes - plan.cluster.gateways), 0);
-  // The outdated replicas return before one of the failures, after all, or only with the repairs.
-  std::size_t until_return = stage_.one_in(plan.drives ? 2 : 6) ? stage_.below(victims.size()) : victims.size();
+  const std::vector<Drive> victims = choose_victims(outdated);
+  if (plan.full_drives && !outdated.empty() && !stage_.one_in(plan.drives ? 1 : 5)) exclude(outdated);
+  // A drive may be taken back just before another one fails.
+  if (plan.drives && !plan.rebuilds && !outdated.empty() && stage_.one_in(outdated.size() == 1 ? 1 : 4) && outdated.front().second != 0)
+    if (!hardware_.has_failed(outdated.front().first)) hardware_.bring_back(outdated.front());
   for (const Drive& victim : victims) {
-    if (until_return-- == 0) bring_back(outdated);
-    if (plan.full_drives && stage_.one_in(2)) hardware_.leave_space(victim.first, 512U << 10);
+    if (plan.full_drives && !stage_.one_in(4)) hardware_.leave_space(victim.first, 512U << 10);
     if (hardware_.lose(victim)) continue;
     bring_back(outdated);
-    await_membership();
     hardware_.lose(victim);
   }
   if (plan.rebuilds && !outdated.empty()) hardware_.rebuild(outdated.front().first);
-  if (plan.majority) lose_majority();
-  if (!stage_.one_in(plan.majority ? 3 : 5)) bring_back(outdated);
+  // Otherwise they are declared lost too.
+  if (!stage_.one_in(plan.indexes ? 3 : 8)) bring_back(outdated);
 }
 
 std::vector<Drive> Sequence::outdate_replicas() {
   const Plan& plan = stage_.plan;
   std::vector<Drive> outdated;
-  const std::uint32_t count = stage_.one_in(4) ? 0 : plan.drives && stage_.one_in(2) ? 2 : 1;
+  const bool begins_with_drive = plan.drives && (plan.late_recovery || plan.rebuilds ? !stage_.one_in(8) : stage_.one_in(6));
+  const std::uint32_t count = stage_.one_in(plan.coded ? 2 : 8) ? 0 : begins_with_drive && !plan.rebuilds ? 1 + stage_.below(2) : 1;
   for (std::uint32_t i = 0; i < count; ++i) {
     std::vector<Drive> all = holders();
-    if (all.empty()) all.emplace_back(stage_.below(plan.cluster.nodes - plan.cluster.gateways), 0);
-    const bool with_node = i > 0 || (count == 1 && !plan.rebuilds && stage_.one_in(plan.late_recovery ? 3 : 2));
+    std::erase_if(all, [&](const Drive& each) { return i > 0 && each.first == outdated.front().first; });
+    if (all.empty()) all.emplace_back(any_storing().id(), 0);
+    const bool with_node = i > 0 || !begins_with_drive;
     if ((with_node && plan.cluster.copies == 1) || !hardware_.interrupt(all.front(), with_node)) break;
     outdated.push_back(all.front());
     await_membership();
     change();
-    use_vdi(plan.snapshots ? 1 : 0);
+    if (plan.snapshots && stage_.one_in(2)) use_vdi(2);
     if (plan.majority && stage_.one_in(2)) stage_.call(client::VdiCreate{"n" + std::to_string(++created_), 1U << 20});
     await_rest();
   }
-  if (!plan.full_drives || outdated.empty() || stage_.one_in(3)) return outdated;
-  // It has no space to catch up, so writes go on without it.
-  hardware_.leave_space(outdated.back().first, 512U << 10);
-  hardware_.bring_back(outdated.back());
-  outdated.pop_back();
+  return outdated;
+}
+
+std::vector<Drive> Sequence::choose_victims(const std::vector<Drive>& outdated) {
+  const Plan& plan = stage_.plan;
+  std::vector<Drive> victims = holders();
+  if (plan.rebuilds && !outdated.empty())
+    std::erase_if(victims, [&](const Drive& each) { return each.first == outdated.front().first; });
+  // A drive that was taken back is compared with the others of its node at once, so those go first.
+  std::ranges::stable_partition(victims, [&](const Drive& each) { return !outdated.empty() && each.first == outdated.front().first; });
+  const std::size_t needed = plan.cluster.copies - std::min<std::size_t>(plan.cluster.copies - 1, outdated.size());
+  if (plan.coded && target_.is_data() && victims.size() > needed && !stage_.one_in(8)) victims.resize(needed);
+  if (victims.empty() || stage_.one_in(plan.indexes && !plan.coded ? 3 : 12)) victims.emplace_back(any_storing().id(), 0);
+  return victims;
+}
+
+// They return without the space to catch up, so writes go on without them.
+void Sequence::exclude(std::vector<Drive>& outdated) {
+  for (const Drive& drive : outdated) hardware_.leave_space(drive.first, 512U << 10);
+  bring_back(outdated);
   await_membership();
   change();
-  return outdated;
 }
 
 void Sequence::bring_back(std::vector<Drive>& outdated) {
@@ -90,50 +105,54 @@ void Sequence::bring_back(std::vector<Drive>& outdated) {
 }
 
 // A survivor that restarts cannot know whether the others went on without it.
-void Sequence::lose_majority() {
+void Sequence::lose_majority(std::vector<Drive>& outdated) {
+  std::vector<NodeMachine*> victims = stage_.main().serving();
+  if (stage_.one_in(2)) bring_back(outdated);
+  if (stage_.one_in(4)) victims.resize(std::min<std::size_t>(victims.size(), stage_.plan.cluster.nodes / 2 + 1));
+  while (!victims.empty()) {
+    std::swap(victims.back(), stage_.any_of(victims));
+    hardware_.lose({victims.back()->id(), 0});
+    victims.pop_back();
+  }
   for (const auto& machine : stage_.main().world.nodes)
-    if (2 * stage_.main().serving().size() > stage_.plan.cluster.nodes) hardware_.lose({machine->id(), 0});
-  for (const auto& machine : stage_.main().world.nodes)
-    if (machine->running() && stage_.one_in(2)) hardware_.restart(*machine);
+    if (machine->running() && !stage_.one_in(3)) hardware_.restart(*machine);
 }
 
 // Within the redundancy: nodes are only away afterwards, and all return.
 void Sequence::lose_one_drive() {
   const Config& config = stage_.plan.cluster;
-  const auto any_storing = [&] { return stage_.main().world.nodes[stage_.below(config.nodes - config.gateways)].get(); };
-  if (config.nodes - config.gateways > config.strips() && !stage_.one_in(4))
-    stage_.call(client::NodeDrain{any_storing()->standing().id, true});
+  if (!stage_.one_in(4)) stage_.call(client::NodeDrain{any_storing().standing().id, true});
+  await_rest();
   guest_.has_met_disaster = true;
   const std::vector<Drive> victims = holders();
   if (victims.empty()) return;
   hardware_.lose(victims.front());
-  for (std::uint32_t left = 1 + stage_.below(2); left > 0; --left) {
+  NodeMachine& damaged = *stage_.main().world.nodes[victims.front().first];
+  for (MachineId absent = 0; absent < config.nodes - config.gateways; ++absent) {
     await_membership();
-    const Drive absent{any_storing()->id(), 0};
-    if (!hardware_.interrupt(absent, true)) continue;
+    if (absent == damaged.id() || !hardware_.interrupt({absent, 0}, true)) continue;
     await_membership();
-    NodeMachine& restarted = *stage_.main().world.nodes[victims.front().first];
-    if (restarted.running()) hardware_.restart(restarted);
-    hardware_.bring_back(absent);
+    if (!stage_.one_in(4)) hardware_.restart(damaged);
+    hardware_.bring_back({absent, 0});
   }
 }
 
 void Sequence::repair() {
   const Plan& plan = stage_.plan;
   while (const std::optional<Drive> repaired = hardware_.repair_one()) {
-    const bool meets_writes = stage_.one_in(plan.coded ? 3 : 8);
+    const bool meets_writes = stage_.one_in(plan.coded && plan.majority ? 1 : 8);
     if (meets_writes) {
       guest_.begin_changes(images_.front());
       stage_.pass(milliseconds(1) << stage_.below(8));
     }
-    const bool is_full = plan.full_drives && stage_.one_in(2);
+    const bool is_full = plan.full_drives && plan.drives && !stage_.one_in(4);
     if (is_full) hardware_.leave_space(repaired->first, 0);
-    if (is_full || stage_.one_in(2)) hardware_.bring_back(*repaired);
+    if (!plan.salvages) hardware_.bring_back(*repaired);
     if (is_full) {
       await_rest();
       hardware_.free_space();
     }
-    if (stage_.one_in(4)) continue;
+    if (stage_.one_in(meets_writes ? 2 : 8)) continue;
     let_operator_work();
     guest_.pause();
     if (stage_.one_in(2)) check();
@@ -147,20 +166,31 @@ void Sequence::choose_target() {
   const cluster::State& state = stage_.main().state();
   const cluster::Vdi* vdi = state.find(images_.front().name);
   if (!vdi) return;
-  const Vid vid = vdi->parent != 0 && stage_.one_in(stage_.plan.indexes ? 4 : 2) ? vdi->parent : vdi->vid;
+  const Vid vid = vdi->parent != 0 && stage_.one_in(stage_.plan.indexes ? 8 : 2) ? vdi->parent : vdi->vid;
   target_ = stage_.plan.indexes ? Oid::index_object(vid, 0) : Oid::data(vid, stage_.plan.objects - 1);
+}
+
+NodeMachine& Sequence::any_storing() {
+  std::vector<NodeMachine*> all;
+  for (const auto& machine : stage_.main().world.nodes)
+    if (machine->running() && machine->options().vnodes > 0) all.push_back(machine.get());
+  return all.empty() ? *stage_.main().world.nodes.front() : *stage_.any_of(all);
 }
 
 std::vector<Drive> Sequence::holders() {
   std::vector<Drive> all;
+  std::vector<Drive> keepers;
   for (const auto& machine : stage_.main().world.nodes) {
     if (!machine->running() || !status_of(*machine).open) continue;
     NodeInvariants::each_store(*machine->node(), [&](std::uint8_t number, const Store& store) {
-      if (number < machine->drives() && !machine->disk.has_failed(number) && store.ready() &&
-          (store.holds(target_) || store.holds(target_.remains())))
+      if (number >= machine->drives() || machine->disk.has_failed(number) || !store.ready()) return;
+      if (store.holds(target_.remains()))
+        keepers.emplace_back(machine->id(), number);
+      else if (store.holds(target_))
         all.insert(all.begin() + stage_.below(all.size() + 1), {machine->id(), number});
     });
   }
+  all.insert(all.begin(), keepers.begin(), keepers.end());
   return all;
 }
 
@@ -185,6 +215,9 @@ void Sequence::use_vdi(std::uint32_t most_steps) {
     } else if (choice == 3 && plan.restarts) {
       hardware_.restart_one();
       await_membership();
+    } else if ((choice == 4 || choice == 5) && plan.trims) {
+      guest_.begin_unused_trims(images_.front());
+      guest_.pause();
     } else if (choice >= 6 && plan.conversions && !plan.mirror) {
       stage_.call(client::VdiFlatten{images_.front().name, plan.objects});
     } else {

@@ -32,11 +32,14 @@ class Sequence {
   void lose_one_drive();
   std::vector<Drive> outdate_replicas();
   void bring_back(std::vector<Drive>& outdated);
-  void lose_majority();
+  std::vector<Drive> choose_victims(const std::vector<Drive>& outdated);
+  void exclude(std::vector<Drive>& outdated);
+  void lose_majority(std::vector<Drive>& outdated);
   void repair();
 
   void choose_target();
-  // The drives of running nodes that store it, in random order.
+  NodeMachine& any_storing();  // that runs
+  // The drives of running nodes that store the target, in random order. Those with its remains come first.
   std::vector<Drive> holders();
 
   void change();
