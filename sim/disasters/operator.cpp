@@ -83,7 +83,7 @@ bool Operator::look_after_machines() {
   std::erase_if(serving, [](const NodeMachine* each) { return each->options().vnodes == 0; });
   if (serving.empty()) return false;
   for (const Drive& drive : hardware_.usable_drives_of_dead())
-    if (salvage(*stage_.any_of(serving), drive)) return true;
+    if (salvage(stage_.plan.salvages ? *serving.front() : *stage_.any_of(serving), drive)) return true;
   // A salvage has to wait for recovery, which needs nodes.
   const auto alive =
       std::ranges::count_if(site.world.nodes, [&](const auto& each) { return each->options().vnodes > 0 && !hardware_.is_dead(each->id()); });

@@ -24,7 +24,7 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 35},
                           Row{"huge", &Plan::huge, 2},
                           Row{"trims", &Plan::trims, 35},
                           Row{"mirror", &Plan::mirror, 8}};
-constexpr std::array dense_rows{Row{"dense", &Plan::dense, 94}, Row{"indexes", &Plan::indexes, 40},
+constexpr std::array dense_rows{Row{"dense", &Plan::dense, 96}, Row{"indexes", &Plan::indexes, 40},
                                 Row{"late_recovery", &Plan::late_recovery, 25}, Row{"rebuilds", &Plan::rebuilds, 5},
                                 Row{"salvages", &Plan::salvages, 10}, Row{"wide", &Plan::wide, 10}, Row{"mild", &Plan::mild, 0}};
 constexpr auto all_rows = [] {
@@ -45,7 +45,7 @@ constexpr std::array topics{
     "indexes=1 snapshots=0 trims=1 coded=1 wide=1",
     "indexes=0 snapshots=0 trims=0 twice=1 salvages=1 wide=0",
     "indexes=0 snapshots=0 trims=0 twice=1 salvages=1 coded=1 drives=1 late_recovery=0",
-    "indexes=0 snapshots=0 trims=0 full_drives=1 extents=0 wide=0",
+    "indexes=0 snapshots=0 trims=0 full_drives=1 extents=0 wide=0 returns=0",
     "indexes=0 snapshots=0 trims=0 full_drives=1 extents=0 wide=0 drives=1 salvages=0",
     "indexes=0 snapshots=0 trims=0 drives=1 late_recovery=1 restarts=1 wide=0",
     "indexes=0 snapshots=0 trims=0 drives=1 late_recovery=1 restarts=1 wide=0",
@@ -79,7 +79,7 @@ void make_dense(Plan& plan, const auto& below) {
   const std::uint32_t storing = std::max(config.strips(), 2U) + spare;
   const std::uint32_t least = plan.directories ? 1 : plan.majority || (plan.drives && !plan.rebuilds && below(4) != 0) ? 3 : 5;
   config.zones = config.nodes = std::max(storing, least);
-  config.gateways = config.nodes - storing;
+  config.gateways = plan.majority ? 0 : config.nodes - storing;
   config.grace_ms = below(5) == 0 ? 1000 * below(3) : 600'000;
   config.trims = below(4) != 0;
   config.journal_bytes = 1U << 20;

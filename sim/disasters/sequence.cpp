@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "core/node/node_invariants.hpp"
-#include "sim/disasters/reader.hpp"
 
 namespace sd::sim::disasters {
 
@@ -13,19 +12,22 @@ void Sequence::run() {
   stage_.until([&] { return status_of(*stage_.main().world.nodes[0]).voters.size() >= voters; }, seconds(3));
   for (std::uint32_t left = plan.snapshots ? stage_.below(2) + (plan.coded ? 2 : 0) : 0; left > 0; --left) change();
   choose_target();
+  bool is_first = true;
   for (std::uint32_t left = plan.twice && !plan.mild && !plan.directories ? 2 : 1; left > 0; --left) {
     operator_.pauses_recovery = plan.late_recovery;
     if (plan.late_recovery) let_operator_work();
     plan.mild ? lose_one_drive() : lose_replicas();
     operator_.gives_up_early = plan.hasty;
     await_membership();
+    const bool keeps_index = plan.indexes && std::exchange(is_first, false) && !holders().empty();
     let_operator_work();
     if (std::exchange(operator_.pauses_recovery, false)) let_operator_work();
+    if (keeps_index) check_unwritten();
     if (left > 1) change();
     if (plan.snapshots && plan.trims && !plan.majority && stage_.one_in(2)) snapshotter_.hide_entry();
     await_rest();
     use_vdi(plan.snapshots ? 3 : 1);
-    if (left == 1 || stage_.one_in(2)) check();
+    if (left == 1) check();
     if (left > 1 && stage_.one_in(8)) choose_target();
   }
   repair();
@@ -55,14 +57,14 @@ void Sequence::lose_replicas() {
   }
   if (plan.rebuilds && !outdated.empty()) hardware_.rebuild(outdated.front().first);
   // Otherwise they are declared lost too.
-  if (!stage_.one_in(plan.indexes ? 3 : 8)) bring_back(outdated);
+  if (!stage_.one_in(plan.indexes ? 3 : 16)) bring_back(outdated);
 }
 
 std::vector<Drive> Sequence::outdate_replicas() {
   const Plan& plan = stage_.plan;
   std::vector<Drive> outdated;
   const bool begins_with_drive = plan.drives && (plan.late_recovery || plan.rebuilds ? !stage_.one_in(8) : stage_.one_in(6));
-  const std::uint32_t count = stage_.one_in(plan.coded ? 2 : 8) ? 0 : begins_with_drive && !plan.rebuilds ? 1 + stage_.below(2) : 1;
+  const std::uint32_t count = stage_.one_in(plan.coded ? 2 : 16) ? 0 : begins_with_drive && !plan.rebuilds ? 1 + stage_.below(2) : 1;
   for (std::uint32_t i = 0; i < count; ++i) {
     std::vector<Drive> all = holders();
     std::erase_if(all, [&](const Drive& each) { return i > 0 && each.first == outdated.front().first; });
@@ -73,6 +75,7 @@ std::vector<Drive> Sequence::outdate_replicas() {
     await_membership();
     change();
     if (plan.snapshots && stage_.one_in(2)) use_vdi(2);
+    if (plan.trims && plan.cluster.trims) stage_.pass(milliseconds(200));  // until empty objects are removed
     if (plan.majority && stage_.one_in(2)) stage_.call(client::VdiCreate{"n" + std::to_string(++created_), 1U << 20});
     await_rest();
   }
@@ -106,9 +109,10 @@ void Sequence::bring_back(std::vector<Drive>& outdated) {
 
 // A survivor that restarts cannot know whether the others went on without it.
 void Sequence::lose_majority(std::vector<Drive>& outdated) {
+  const Plan& plan = stage_.plan;
   std::vector<NodeMachine*> victims = stage_.main().serving();
-  if (stage_.one_in(2)) bring_back(outdated);
-  if (stage_.one_in(4)) victims.resize(std::min<std::size_t>(victims.size(), stage_.plan.cluster.nodes / 2 + 1));
+  if (stage_.one_in(plan.trims ? 3 : 2)) bring_back(outdated);
+  if (stage_.one_in(4)) victims.resize(std::min<std::size_t>(victims.size(), plan.cluster.nodes / 2 + 1));
   while (!victims.empty()) {
     std::swap(victims.back(), stage_.any_of(victims));
     hardware_.lose({victims.back()->id(), 0});
@@ -155,7 +159,7 @@ void Sequence::repair() {
     if (stage_.one_in(meets_writes ? 2 : 8)) continue;
     let_operator_work();
     guest_.pause();
-    if (stage_.one_in(2)) check();
+    check();
     if (stage_.one_in(4)) use_vdi(2);
   }
 }
@@ -230,7 +234,33 @@ void Sequence::use_vdi(std::uint32_t most_steps) {
 void Sequence::check() {
   guest_.pause();
   if (protection_ && protection_->sync(seconds(1)) && !stage_.plan.majority && stage_.one_in(2)) protection_->back_up();
-  read_and_check(stage_, stage_.one_in(2) ? images_.front() : stage_.any_of(images_));
+  if (images_.size() > 1 && stage_.one_in(2)) read_and_check(stage_, stage_.any_of(images_));
+  const Image& image = images_.front();
+  const Readings readings = read_and_check(stage_, image);
+  for (std::size_t number = 0; number < shown_.size(); ++number) {
+    const Cell& cell = image.cells[number];
+    if (shown_[number].stamp != 0 && shown_[number].stamp == cell.history.back() && cell.flushed + 1 == cell.history.size() &&
+        readings[number].kind == Reading::Kind::data && is_wrong(cell, readings[number]))
+      stage_.fail("a repair has undone a write: " + describe(image, number, readings[number]), Violation::Class::durability);
+  }
+  shown_ = readings;
+}
+
+// An outdated index still shows which objects did not exist then, so those are at worst possibly older.
+void Sequence::check_unwritten() {
+  const Plan& plan = stage_.plan;
+  const Image& image = images_.front();
+  const cluster::State& state = stage_.main().state();
+  const cluster::Vdi* vdi = state.find(image.name);
+  if (plan.majority || plan.directories || plan.full_drives || plan.drives || !vdi || vdi->parent != 0 ||
+      vdi->vid != target_.vid() || state.epochs.size() > 1)
+    return;
+  const Readings readings = read_and_check(stage_, image);
+  const auto is_touched = [](const Cell& cell) { return cell.history.size() > 1 || cell.may_be_hidden; };
+  for (std::size_t first = 0; first < readings.size(); first += cells_per_object)
+    if (readings[first].kind == Reading::Kind::unreadable &&
+        std::ranges::none_of(std::span(image.cells).subspan(first, cells_per_object), is_touched))
+      stage_.fail("an object that never existed is lost: " + describe(image, first, readings[first]));
 }
 
 // --- Waiting

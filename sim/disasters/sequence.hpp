@@ -2,6 +2,9 @@
 //
 // Some replicas miss changes, the others are lost, and the operator declares that. The VDI is used again, a further
 // loss may follow, and what can be repaired returns piece by piece. Each step waits for its effect, not for a time.
+//
+// - No repair takes away a flushed write that could be read before it.
+// - While a copy of the index is left, an object that was never written stays readable.
 #pragma once
 
 #include <optional>
@@ -9,6 +12,7 @@
 
 #include "sim/disasters/operator.hpp"
 #include "sim/disasters/protection.hpp"
+#include "sim/disasters/reader.hpp"
 #include "sim/disasters/snapshotter.hpp"
 
 namespace sd::sim::disasters {
@@ -45,6 +49,7 @@ class Sequence {
   void change();
   void use_vdi(std::uint32_t most_steps);
   void check();
+  void check_unwritten();
 
   void await_membership();
   void await_rest();
@@ -58,6 +63,7 @@ class Sequence {
   Snapshotter& snapshotter_;
   std::optional<Protection>& protection_;
   Oid target_;
+  Readings shown_;  // by the last check of the VDI, which follows the last failure
   std::uint32_t created_ = 0;  // VDIs
 };
 
