@@ -218,6 +218,16 @@ bool all_heard(const Question& q) {
   return true;
 }
 
+// Likewise, apart from the nodes that an operator has declared lost.
+bool all_heard_or_given_up(const Question& q) {
+  return std::ranges::all_of(q.periods, [&](const Period& period) {
+    return over_before_the_disk(q, period) || std::ranges::all_of(period.acting, [&](NodeId member) {
+             return std::ranges::find(q.answers, member, &Answer::from) != q.answers.end() ||
+                    (contains(period.given_up, member) && !SD_BUG(pending_strip_awaits_lost_node));
+           });
+  });
+}
+
 // Versions above the winner can never be completed, although no member has lost anything durable. So a peering has
 // dropped them, and none was acknowledged. Pulls and exclusions lose nothing, because they take only strips that can be
 // spared. The exception is the repair of a damaged strip, which keeps its version.
@@ -397,7 +407,7 @@ Verdict judge(const Question& q) {
   const auto given_up = [&](const Period& period) { return too_many_given_up(period, q); };
   if ((!all_covered(q, verdict.winner) || (coded && !may_drop_newer(q, verdict.winner))) && !SD_BUG(skip_peering)) {
     // A version that may not be dropped is lost if too few strips have it and the others have been given up.
-    const bool is_lost = awaits_no_more_strips(q) && all_heard(q) && all_covered(q, verdict.winner) &&
+    const bool is_lost = awaits_no_more_strips(q) && all_heard_or_given_up(q) && all_covered(q, verdict.winner) &&
                          std::ranges::any_of(q.periods, given_up);
     verdict.outcome = is_lost ? Verdict::Outcome::given_up : Verdict::Outcome::waits_for_members;
     return verdict;

@@ -16,7 +16,7 @@ void Guest::resume(Time mean_gap) {
 
 void Guest::pause() {
   mean_gap_ = 0;
-  stage_.until([this] { return !is_busy_ && begun_ == 0; }, seconds(30), milliseconds(stage_.plan.dense ? 5 : 50));
+  stage_.until([this] { return is_idle(); }, seconds(30), milliseconds(stage_.plan.dense ? 5 : 50));
 }
 
 Guest::Change Guest::draw() {

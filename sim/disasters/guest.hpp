@@ -24,6 +24,7 @@ class Guest {
   void begin_changes(Image& image);
   // Likewise a trim of the last piece of each object, where no cell is.
   void begin_unused_trims(Image& image);
+  [[nodiscard]] bool is_idle() const { return !is_busy_ && begun_ == 0; }
   [[nodiscard]] std::uint64_t writes() const { return writes_; }
 
   bool has_met_disaster = false;

@@ -11,6 +11,7 @@ void Sequence::run() {
   const std::size_t voters = std::min((plan.cluster.nodes - 1) | 1U, 5U);
   stage_.until([&] { return status_of(*stage_.main().world.nodes[0]).voters.size() >= voters; }, seconds(3));
   for (std::uint32_t left = plan.snapshots ? stage_.below(2) + (plan.coded ? 2 : 0) : 0; left > 0; --left) change();
+  if (plan.snapshots && !may_take_snapshots()) stage_.pass(seconds(1));  // until every copy of the log has the first
   choose_target();
   bool is_first = true;
   for (std::uint32_t left = plan.twice && !plan.mild && !plan.directories ? 2 : 1; left > 0; --left) {
@@ -24,7 +25,7 @@ void Sequence::run() {
     if (std::exchange(operator_.pauses_recovery, false)) let_operator_work();
     if (keeps_index) check_unwritten();
     if (left > 1) change();
-    if (plan.snapshots && plan.trims && !plan.majority && stage_.one_in(2)) snapshotter_.hide_entry();
+    if (may_take_snapshots() && plan.trims && stage_.one_in(2)) snapshotter_.hide_entry();
     await_rest();
     use_vdi(plan.snapshots ? 3 : 1);
     if (left == 1) check();
@@ -145,7 +146,7 @@ void Sequence::repair() {
   const Plan& plan = stage_.plan;
   while (const std::optional<Drive> repaired = hardware_.repair_one()) {
     const bool meets_writes = stage_.one_in(plan.coded && plan.majority ? 1 : 8);
-    if (meets_writes) {
+    if (meets_writes && guest_.is_idle()) {
       guest_.begin_changes(images_.front());
       stage_.pass(milliseconds(1) << stage_.below(8));
     }
@@ -200,6 +201,11 @@ std::vector<Drive> Sequence::holders() {
 
 // --- Using the VDI
 
+// A log that is replaced may not have them.
+bool Sequence::may_take_snapshots() const {
+  return stage_.plan.snapshots && !stage_.plan.majority && !stage_.plan.directories;
+}
+
 void Sequence::change() {
   guest_.pause();
   guest_.begin_changes(images_.front());
@@ -208,7 +214,7 @@ void Sequence::change() {
 
 void Sequence::use_vdi(std::uint32_t most_steps) {
   const Plan& plan = stage_.plan;
-  const bool takes_snapshots = plan.snapshots && !plan.majority;  // a log that is replaced may not have them
+  const bool takes_snapshots = may_take_snapshots();
   guest_.pause();
   for (std::uint32_t left = stage_.below(most_steps + 1); left > 0 && !stage_.failed(); --left) {
     const std::uint32_t choice = stage_.below(8);
@@ -279,7 +285,7 @@ void Sequence::await_membership() {
 
 // Until the log has stood still for longer than an owner waits before it removes an empty object.
 void Sequence::await_rest() {
-  std::uint64_t applied = 0;
+  std::uint64_t applied = UINT64_MAX;
   stage_.until([&] { return std::exchange(applied, stage_.main().state().applied) == stage_.main().state().applied; },
                seconds(2), milliseconds(120));
 }

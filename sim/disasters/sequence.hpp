@@ -46,6 +46,7 @@ class Sequence {
   // The drives of running nodes that store the target, in random order. Those with its remains come first.
   std::vector<Drive> holders();
 
+  [[nodiscard]] bool may_take_snapshots() const;
   void change();
   void use_vdi(std::uint32_t most_steps);
   void check();
