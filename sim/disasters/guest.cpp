@@ -55,7 +55,7 @@ void Guest::begin(const Change& change) {
 
 void Guest::begin_changes(Image& image) {
   const bool trims_all = stage_.plan.trims && stage_.one_in(2);
-  for (std::size_t object = 0; object < stage_.plan.objects; ++object) {
+  for (std::size_t object = stage_.plan.untouched; object < stage_.plan.objects; ++object) {
     const std::size_t base = object * cells_per_object;
     const Kind kind = stage_.plan.trims && stage_.one_in(3)   ? Kind::trim
                       : stage_.plan.coded && stage_.one_in(stage_.plan.snapshots ? 2 : 8) ? Kind::zeros
@@ -70,7 +70,7 @@ void Guest::begin_changes(Image& image) {
 
 void Guest::begin_unused_trims(Image& image) {
   const std::vector<NodeMachine*> serving = stage_.main().serving();
-  for (std::uint64_t end = 1; end <= stage_.plan.objects && !serving.empty(); ++end) {
+  for (std::uint64_t end = stage_.plan.untouched + 1; end <= stage_.plan.objects && !serving.empty(); ++end) {
     ++begun_;
     // The index may now name an object that stores nothing.
     for (Cell& cell : std::span(image.cells).subspan((end - 1) * cells_per_object, cells_per_object))
@@ -82,7 +82,7 @@ void Guest::begin_unused_trims(Image& image) {
 }
 
 bool Guest::fill_thinly(Image& image) {
-  const std::size_t unused = stage_.one_in(2) ? 0 : stage_.below(stage_.plan.objects);
+  const std::size_t unused = stage_.plan.untouched + (stage_.one_in(2) ? 0 : stage_.below(stage_.plan.objects - stage_.plan.untouched));
   for (const auto& [from, to] : guests::runs) {
     for (std::size_t object = unused; object < stage_.plan.objects; ++object)
       if (from == 0 || stage_.one_in(3))

@@ -51,7 +51,6 @@ constexpr std::array topics{
     "indexes=0 snapshots=0 trims=0 drives=1 late_recovery=1 restarts=1 wide=0",
     "indexes=0 snapshots=0 trims=0 rebuilds=1",
     "majority=1 snapshots=0 trims=1 salvages=0 wide=0",
-    "majority=1 snapshots=0 trims=0 salvages=0 coded=1 wide=1",
     "mild=1 snapshots=0 trims=0 late_recovery=1",
     "indexes=0 snapshots=1 conversions=1",
     "indexes=0 mirror=1 returns=0 wide=0",
@@ -69,13 +68,15 @@ Words words_of_topic(std::uint64_t number) {
 void make_dense(Plan& plan, const auto& below) {
   if (plan.mild) plan.majority = plan.directories = plan.full_drives = plan.rebuilds = false;
   plan.drives = plan.drives || plan.mild || plan.rebuilds;
-  plan.objects = plan.mirror ? 2 : (plan.indexes ? 2 : 4) + below(6);
+  plan.objects = plan.mirror ? 2 : (plan.indexes ? 1 : 4) + below(5);
+  plan.untouched = plan.indexes && !plan.mirror ? 3 : 0;
+  plan.objects += plan.untouched;
   Config& config = plan.cluster;
   config.data_strips = plan.coded ? 2 + below(8) / 7 : 1;
   config.copies = below(plan.majority && !plan.coded ? 2 : 16) == 0 ? 3 : plan.coded || plan.mild || below(16) != 0 ? 2 : 1;
   config.disks = plan.drives || plan.directories ? 2 + (below(6) == 0 ? 0 : 1) : 1;
   if (plan.rebuilds && below(4) != 0) config.disks = 2;
-  const std::uint32_t spare = plan.wide ? 2 + below(2) : plan.twice || plan.mild ? 1 + below(4) / 3 : plan.indexes ? below(3) : below(4) / 3;
+  const std::uint32_t spare = plan.wide ? 2 + below(2) : (plan.twice || plan.mild || plan.indexes ? 1 : 0) + below(4) / 3;
   const std::uint32_t storing = std::max(config.strips(), 2U) + spare;
   const std::uint32_t least = plan.directories ? 1 : plan.majority || (plan.drives && !plan.rebuilds && below(4) != 0) ? 3 : 5;
   config.zones = config.nodes = std::max(storing, least);
@@ -98,7 +99,7 @@ Plan draw_plan(Decisions& decisions, const Words& words) {
   const auto dense_below = [&](std::uint32_t bound) {
     return static_cast<std::uint32_t>(decisions.choose(Site::config, bound));
   };
-  Words wishes = planning::words_of_topic(dense_below(planning::topics.size() + 3));
+  Words wishes = planning::words_of_topic(dense_below(planning::topics.size() + 2));
   if (dense_below(8) == 0) wishes.emplace_back("huge=1");
   wishes.insert(wishes.end(), words.begin(), words.end());
   Plan plan = planning::switches.draw(dense_below, wishes);

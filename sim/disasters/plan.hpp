@@ -15,6 +15,7 @@ namespace sd::sim::disasters {
 struct Plan {
   Config cluster;
   std::uint32_t objects = 0;  // of each VDI
+  std::uint32_t untouched = 0;  // of those, the first ones: a dense run leaves them alone
   bool coded = false, drives = false, extents = false, shards = false;
   bool snapshots = false, conversions = false, full_drives = false, restarts = false;
   bool majority = false;     // it may be lost

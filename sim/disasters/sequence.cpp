@@ -11,16 +11,17 @@ void Sequence::run() {
   const std::size_t voters = std::min((plan.cluster.nodes - 1) | 1U, 5U);
   stage_.until([&] { return status_of(*stage_.main().world.nodes[0]).voters.size() >= voters; }, seconds(3));
   for (std::uint32_t left = plan.snapshots ? stage_.below(2) + (plan.coded ? 2 : 0) : 0; left > 0; --left) change();
+  if (plan.coded && !stage_.one_in(4)) stage_.pass(milliseconds(300));  // until the writes are committed
   if (plan.snapshots && !may_take_snapshots()) stage_.pass(seconds(1));  // until every copy of the log has the first
   choose_target();
-  bool is_first = true;
   for (std::uint32_t left = plan.twice && !plan.mild && !plan.directories ? 2 : 1; left > 0; --left) {
     operator_.pauses_recovery = plan.late_recovery;
     if (plan.late_recovery) let_operator_work();
     plan.mild ? lose_one_drive() : lose_replicas();
     operator_.gives_up_early = plan.hasty;
     await_membership();
-    const bool keeps_index = plan.indexes && std::exchange(is_first, false) && !holders().empty();
+    const bool keeps_index = plan.indexes && !has_lost_ && keeps_indexes();
+    has_lost_ = true;
     let_operator_work();
     if (std::exchange(operator_.pauses_recovery, false)) let_operator_work();
     if (keeps_index) check_unwritten();
@@ -65,9 +66,9 @@ std::vector<Drive> Sequence::outdate_replicas() {
   const Plan& plan = stage_.plan;
   std::vector<Drive> outdated;
   const bool begins_with_drive = plan.drives && (plan.late_recovery || plan.rebuilds ? !stage_.one_in(8) : stage_.one_in(6));
-  const std::uint32_t count = stage_.one_in(plan.coded ? 2 : 16) ? 0 : begins_with_drive && !plan.rebuilds ? 1 + stage_.below(2) : 1;
+  const std::uint32_t count = (plan.coded && !plan.trims ? !stage_.one_in(4) : stage_.one_in(16)) ? 0 : begins_with_drive && !plan.rebuilds ? 1 + stage_.below(2) : 1;
   for (std::uint32_t i = 0; i < count; ++i) {
-    std::vector<Drive> all = holders();
+    std::vector<Drive> all = holders(target_);
     std::erase_if(all, [&](const Drive& each) { return i > 0 && each.first == outdated.front().first; });
     if (all.empty()) all.emplace_back(any_storing().id(), 0);
     const bool with_node = i > 0 || !begins_with_drive;
@@ -85,14 +86,19 @@ std::vector<Drive> Sequence::outdate_replicas() {
 
 std::vector<Drive> Sequence::choose_victims(const std::vector<Drive>& outdated) {
   const Plan& plan = stage_.plan;
-  std::vector<Drive> victims = holders();
+  std::vector<Drive> victims = holders(target_);
   if (plan.rebuilds && !outdated.empty())
     std::erase_if(victims, [&](const Drive& each) { return each.first == outdated.front().first; });
   // A drive that was taken back is compared with the others of its node at once, so those go first.
   std::ranges::stable_partition(victims, [&](const Drive& each) { return !outdated.empty() && each.first == outdated.front().first; });
   const std::size_t needed = plan.cluster.copies - std::min<std::size_t>(plan.cluster.copies - 1, outdated.size());
   if (plan.coded && target_.is_data() && victims.size() > needed && !stage_.one_in(8)) victims.resize(needed);
-  if (victims.empty() || stage_.one_in(plan.indexes && !plan.coded ? 3 : 12)) victims.emplace_back(any_storing().id(), 0);
+  if (plan.coded && has_lost_ && victims.size() > 1 && !stage_.one_in(3)) victims.resize(1);  // the keeper of remains
+  if (victims.empty() || stage_.one_in(plan.indexes && !plan.coded ? 3 : 12)) {
+    MachineId further = any_storing().id();
+    for (unsigned tries = 0; tries < 3 && std::ranges::count(victims, further, &Drive::first) > 0; ++tries) further = any_storing().id();
+    victims.emplace_back(further, 0);
+  }
   return victims;
 }
 
@@ -129,7 +135,7 @@ void Sequence::lose_one_drive() {
   if (!stage_.one_in(4)) stage_.call(client::NodeDrain{any_storing().standing().id, true});
   await_rest();
   guest_.has_met_disaster = true;
-  const std::vector<Drive> victims = holders();
+  const std::vector<Drive> victims = holders(target_);
   if (victims.empty()) return;
   hardware_.lose(victims.front());
   NodeMachine& damaged = *stage_.main().world.nodes[victims.front().first];
@@ -182,16 +188,24 @@ NodeMachine& Sequence::any_storing() {
   return all.empty() ? *stage_.main().world.nodes.front() : *stage_.any_of(all);
 }
 
-std::vector<Drive> Sequence::holders() {
+bool Sequence::keeps_indexes() {
+  const cluster::State& state = stage_.main().state();
+  const cluster::Vdi* vdi = state.find(images_.front().name);
+  return vdi && std::ranges::none_of(entries_read_by(state, *vdi), [&](const cluster::Vdi* entry) {
+    return holders(Oid::index_object(entry->vid, 0)).empty();
+  });
+}
+
+std::vector<Drive> Sequence::holders(Oid oid) {
   std::vector<Drive> all;
   std::vector<Drive> keepers;
   for (const auto& machine : stage_.main().world.nodes) {
     if (!machine->running() || !status_of(*machine).open) continue;
     NodeInvariants::each_store(*machine->node(), [&](std::uint8_t number, const Store& store) {
       if (number >= machine->drives() || machine->disk.has_failed(number) || !store.ready()) return;
-      if (store.holds(target_.remains()))
+      if (store.holds(oid.remains()))
         keepers.emplace_back(machine->id(), number);
-      else if (store.holds(target_))
+      else if (store.holds(oid))
         all.insert(all.begin() + stage_.below(all.size() + 1), {machine->id(), number});
     });
   }
@@ -257,10 +271,7 @@ void Sequence::check_unwritten() {
   const Plan& plan = stage_.plan;
   const Image& image = images_.front();
   const cluster::State& state = stage_.main().state();
-  const cluster::Vdi* vdi = state.find(image.name);
-  if (plan.majority || plan.directories || plan.full_drives || plan.drives || !vdi || vdi->parent != 0 ||
-      vdi->vid != target_.vid() || state.epochs.size() > 1)
-    return;
+  if (plan.majority || plan.directories || plan.full_drives || plan.drives || state.epochs.size() > 1) return;
   const Readings readings = read_and_check(stage_, image);
   const auto is_touched = [](const Cell& cell) { return cell.history.size() > 1 || cell.may_be_hidden; };
   for (std::size_t first = 0; first < readings.size(); first += cells_per_object)

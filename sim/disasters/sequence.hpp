@@ -43,8 +43,9 @@ class Sequence {
 
   void choose_target();
   NodeMachine& any_storing();  // that runs
-  // The drives of running nodes that store the target, in random order. Those with its remains come first.
-  std::vector<Drive> holders();
+  // The drives of running nodes that store it, in random order. Those with its remains come first.
+  std::vector<Drive> holders(Oid oid);
+  bool keeps_indexes();  // running nodes store each one that the VDI reads
 
   [[nodiscard]] bool may_take_snapshots() const;
   void change();
@@ -64,6 +65,7 @@ class Sequence {
   Snapshotter& snapshotter_;
   std::optional<Protection>& protection_;
   Oid target_;
+  bool has_lost_ = false;
   Readings shown_;  // by the last check of the VDI, which follows the last failure
   std::uint32_t created_ = 0;  // VDIs
 };
