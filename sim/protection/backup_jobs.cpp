@@ -12,8 +12,8 @@ void BackupJobs::begin() {
   for (const auto& node : site_.world.nodes) poll_later(node->id());
   context_.during_faults(seconds(5),
                          [this] { down_until_ = context_.now + context_.below(seconds(context_.plan.dense ? 1 : 4)); });
-  only_evident_ = context_.plan.archive_damage && context_.one_in(2);
-  if (context_.plan.archive_damage) context_.repeat(seconds(1), [this] { strike(); });
+  only_evident_ = context_.plan.archive_damage && !context_.one_in(context_.plan.dense ? 4 : 2);
+  if (context_.plan.archive_damage) context_.repeat(seconds(only_evident_ ? 4 : 1), [this] { strike(); });
   site_.log.observers.emplace_back([this](const Transition& change) { on_transition(change); });
 }
 
@@ -106,6 +106,9 @@ void BackupJobs::end_attempt(const backup::JobOutcome& outcome) {
     checker_.on_backup_removed(job.schedule, job.run);
     if (archive_->has(job.run)) site_.fail("backup " + job.tag + " counts as removed and is in the bucket");
   }
+  // Damage during a job excuses its result, so some comes between jobs.
+  if (only_evident_ && !context_.healed && outcome.error.empty())
+    for (std::uint64_t left = context_.below(4); left > 0; --left) strike();
   report(attempt.node, job, outcome);
 }
 

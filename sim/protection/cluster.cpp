@@ -123,8 +123,21 @@ void Cluster::on_append(MachineId leader, const cluster::CommandBody& command) {
   if (std::exchange(leader_, leader) != leader) context_.count(Count::leader_changes);
   const bool may_cut = command.is<cluster::Tick, cluster::SnapshotGroup, cluster::RunSchedule, cluster::ControlMirror,
                                   cluster::TrashVdi, cluster::RollbackGroup>();
-  if (faulty_ && context_.plan.lagging_logs && may_cut && context_.one_in(2))
-    context_.after(0, [this, leader] { delay_log(leader); });
+  if (faulty_ && context_.plan.lagging_logs && may_cut && !context_.one_in(context_.plan.dense ? 4 : 2))
+    context_.after(0, [this, leader] {
+      delay_log(leader);
+      delay_shard();
+    });
+}
+
+// Shard 0 passes the log on to the others.
+void Cluster::delay_shard() {
+  NodeMachine& machine = *world.nodes[any_node()];
+  const ShardIndex shards = machine.options().shards;
+  if (shards < 2 || !machine.running()) return;
+  const auto shard = static_cast<ShardIndex>(1 + context_.below(shards - 1));
+  world.trace("faults", "the log of shard " + std::to_string(shard) + " of " + machine.name() + " lags");
+  machine.hold_messages(0, shard, context_.now + milliseconds(20 + context_.below(100)));
 }
 
 // Of an owner, and too briefly for it to lose its lease.

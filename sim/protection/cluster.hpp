@@ -52,6 +52,7 @@ class Cluster final : Watcher, TraceSink {
   void trace_entries(const Transition& change);
   void on_append(MachineId leader, const cluster::CommandBody& command);
   void delay_log(MachineId leader);
+  void delay_shard();
   void jump_clocks();
   void fill_drives();
   void set_free_space(std::optional<std::uint64_t> bytes);

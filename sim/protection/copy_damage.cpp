@@ -9,6 +9,25 @@ void CopyDamage::begin() {
   if (!context_.plan.damage) return;
   spares_unsent_ = context_.one_in(3);
   context_.repeat(seconds(1), [this] { strike(*context_.any_of(sites_)); });
+  if (!context_.plan.dense) return;
+  for (Cluster* site : sites_)
+    site->log.observers.emplace_back([this, site](const Transition& change) { strike_cut(*site, change); });
+}
+
+// The last cut of a demotion is sent at once, so damage at a random time seldom meets it.
+void CopyDamage::strike_cut(Cluster& site, const Transition& change) {
+  const cluster::Mirror* mirror = mirror_in(change.after);
+  if (context_.healed || !mirror || !mirror->sends()) return;
+  if (mirror->role == cluster::MirrorRole::primary) return;
+  for (const auto& [vid, entry] : change.after.vdis) {
+    const cluster::Vdi* before = change.before.find(vid);
+    if (!entry.sealed || !before || before->sealed || !entry.is_snapshot() || !has_member(*mirror, entry.name)) continue;
+    context_.after(context_.below(milliseconds(10)), [this, &site, vid, created = entry.created_index] {
+      for (std::uint32_t block = 0; block < region_blocks; ++block)
+        if (const cluster::Vdi* cut = site.state().find(vid); cut && cut->created_index == created && context_.one_in(2))
+          destroy(site, *cut, block);
+    });
+  }
 }
 
 // One version of a block, or all that the VDI inherits.

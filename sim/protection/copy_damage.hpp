@@ -12,6 +12,7 @@ class CopyDamage {
 
  private:
   void strike(Cluster& site);
+  void strike_cut(Cluster& site, const Transition& change);
   void destroy(Cluster& site, const cluster::Vdi& entry, std::uint32_t block);
 
   Context& context_;

@@ -30,6 +30,7 @@ std::string DamageOperator::poll() {
     Cluster& site = *sites_[side];
     if (!context_.plan.damage || !site.mirror()) continue;
     if (site.has_finding("MIRROR_DAMAGED")) what = "cluster " + site.name + " still reports damage";
+    check_advice(side);
     restart_transfer(side);
     for (const auto& [name, vid] : site.state().live_disks()) {
       if (name.starts_with('.')) continue;
@@ -127,6 +128,16 @@ void DamageOperator::give_up(std::size_t side, const cluster::Vdi& vdi, std::uin
                        if (error_of(reply).empty()) zeros.acknowledged = context_.now;
                      });
   context_.count(Count::lost_blocks_trimmed);
+}
+
+// The error may be from before the demotion, until the next attempt replaces it.
+void DamageOperator::check_advice(std::size_t side) {
+  const cluster::Mirror& mirror = *sites_[side]->mirror();
+  const bool is_refused = mirror.sends() && mirror.role != cluster::MirrorRole::primary &&
+                          mirror.error.contains("sync --restart") && !mirror.error.contains("promote --force");
+  refused_since_[side] = is_refused ? std::min(refused_since_[side], context_.now) : never;
+  if (is_refused && context_.now > refused_since_[side] + seconds(context_.plan.dense ? 5 : 15))
+    sites_[side]->fail("a demoted side refuses what its error advises: " + mirror.error);
 }
 
 // A side that is being demoted takes no trim, so its operator undoes the demotion first.

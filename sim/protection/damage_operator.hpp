@@ -1,6 +1,7 @@
 // After the faults, reads the destroyed blocks of all VDIs until none fails. A mirror must repair each block of its
 // VDIs that the other side can supply. The operator trims the others, but only once the mirror has reported damage,
 // and restarts a transfer only when its error says so. A mirror that hangs in silence therefore fails the run.
+// So does one that keeps advising a command which its role refuses.
 #pragma once
 #include <map>
 #include <string>
@@ -30,6 +31,7 @@ class DamageOperator {
   bool has_lost(std::size_t side, const std::string& vdi, std::uint32_t block);
   bool is_beyond_repair(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block);
   void give_up(std::size_t side, const cluster::Vdi& vdi, std::uint32_t block);
+  void check_advice(std::size_t side);
   void restart_transfer(std::size_t side);
 
   Context& context_;
@@ -38,6 +40,7 @@ class DamageOperator {
   std::array<Inventory*, 2> inventories_;
   std::map<std::tuple<std::size_t, std::string, std::uint32_t>, Probe> probes_;
   Time next_restart_ = 0;
+  std::array<Time, 2> refused_since_{never, never};
 };
 
 }  // namespace sd::sim::protection

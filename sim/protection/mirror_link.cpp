@@ -105,12 +105,29 @@ void MirrorLink::send(const Route& route, std::string body) {
   context_.after(latency(), [=, this] { target_.caller.send(node, body, across); });
 }
 
+// A flush names the first object of the batch in its VDI.
+void MirrorLink::check_flushes(Process& process, std::uint32_t number, const std::string& body) {
+  using namespace client;
+  if (number != MirrorCheckedWrite::number && number != MirrorFlush::number && number != MirrorAdvance::number) return;
+  std::array<std::uint64_t, 2> fields{};
+  std::memcpy(fields.data(), &body[min_body], sizeof fields);
+  const auto [ticket, object] = fields;
+  std::set<std::uint64_t>& unflushed = process.unflushed[ticket];
+  if (number == MirrorCheckedWrite::number)
+    unflushed.insert(object);
+  else if (number == MirrorFlush::number)
+    unflushed.erase(unflushed.lower_bound(object), unflushed.end());
+  else if (!unflushed.empty() && *unflushed.begin() < object)
+    source_.fail("the mirror reports progress over object " + std::to_string(*unflushed.begin()) + " without a flush");
+}
+
 bool MirrorLink::inspect(Process& process, std::string& body) {
   std::uint32_t number = 0;
   std::uint64_t ticket = 0;
   std::memcpy(&number, &body[client::header_size], sizeof number);
   if (context_.sink)
     source_.world.trace("link", "request " + std::to_string(number) + ", " + std::to_string(body.size()) + " bytes");
+  check_flushes(process, number, body);
   const bool is_write = number == client::MirrorCheckedWrite::number;
   if (!is_write && number != client::MirrorBlockDigests::number) return false;
   std::memcpy(&ticket, &body[client::min_body], sizeof ticket);

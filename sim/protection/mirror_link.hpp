@@ -1,10 +1,12 @@
 // Runs the mirror agent of each node of one cluster, and carries its requests. An agent pauses and dies with its node.
 //
 // Between the clusters, requests and replies are lost, reordered, corrupted, or delayed until after their agent is
-// gone. The link also checks each agent's rate limit, and that the target refuses a corrupted write.
+// gone. The link also checks each agent's rate limit, that the target refuses a corrupted write, and that no agent
+// reports progress over an object that it has written and not flushed since.
 #pragma once
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "core/mirror/agent.hpp"
@@ -22,6 +24,7 @@ class MirrorLink {
     std::unique_ptr<mirror::Agent> agent;
     std::uint32_t incarnation = 0;
     std::map<mirror::Destination, std::uint64_t> connections;
+    std::map<std::uint64_t, std::set<std::uint64_t>> unflushed;  // objects, by ticket
     Time wake_at = never;
     Time paid_until = 0;  // when the bytes so far would have been sent at the rate limit
   };
@@ -37,6 +40,7 @@ class MirrorLink {
   void feed(MachineId node, const Input& input);
   void send(const Route& route, std::string body);
   bool inspect(Process& process, std::string& body);  // true: it has corrupted the request
+  void check_flushes(Process& process, std::uint32_t number, const std::string& body);
   void deliver(const Route& route, std::uint32_t id, const Reply& reply);
   Fault fault() const { return context_.healed || context_.now > fault_until_ ? Fault::none : fault_; }
   Time latency();

@@ -12,7 +12,7 @@ namespace {
 // A dense run has one or two topics, which decide how likely each switch is.
 namespace topic {
 enum : std::uint8_t { groups = 1, clocks = 2, backups = 4, transfers = 8, roles = 16, repairs = 32 };
-constexpr unsigned count = 6;
+constexpr unsigned count = 6, all = (1U << count) - 1;
 }  // namespace topic
 
 struct Switch {
@@ -23,6 +23,7 @@ struct Switch {
 };
 constexpr Switch switches[] = {
     {"dense", &Plan::dense, 0},
+    {"small", &Plan::small, 0, topic::all},
     {"disks", &Plan::disks, 30},
     {"trims", &Plan::trims, 50, topic::groups | topic::backups, topic::transfers},
     {"unaligned", &Plan::unaligned, 25, topic::transfers},
@@ -43,7 +44,7 @@ constexpr Switch switches[] = {
     {"member_changes", &Plan::member_changes, 25, topic::roles, topic::repairs},
     {"schedules", &Plan::schedules, 50, topic::clocks},
     {"backups", &Plan::backups, 25, topic::backups},
-    {"switch_overs", &Plan::switch_overs, 50, topic::roles, topic::repairs},
+    {"switch_overs", &Plan::switch_overs, 50, topic::roles | topic::repairs},
     {"forced_promotions", &Plan::forced_promotions, 35, topic::roles, topic::repairs},
     {"clones", &Plan::clones, 30, topic::transfers, topic::roles},
     {"damage", &Plan::damage, 20, topic::repairs, topic::backups},
@@ -72,7 +73,7 @@ Config draw_cluster(Decisions& decisions, const Plan& plan) {
   config.nodes = config.zones = plan.dense ? 3 : 3 + below(3);
   config.copies = below(4) == 0 ? 3 : 2;
   if (config.nodes > config.copies && below(5) == 0) config.data_strips = 2;
-  config.journal_bytes = 16u << 20;
+  config.journal_bytes = (plan.dense ? 4u : 16u) << 20;
   config.lease = milliseconds(1000 + 500 * below(2));
   config.lease_margin = config.lease / 4;
   config.grace_ms = below(2) == 0 ? 600'000 : below(2000);
@@ -103,6 +104,14 @@ Config draw_cluster(Decisions& decisions, const Plan& plan) {
   if (decisions.chance(Site::shards, 1, plan.dense ? 6 : 3))
     config.shards = 2 + static_cast<std::uint32_t>(decisions.choose(Site::shards, 3));
   return config;
+}
+
+// Several times as fast. Only the logs of its shards can lag.
+void shrink_to_one_node(Decisions& decisions, const Plan& plan, Config& config) {
+  config.nodes = config.zones = config.copies = config.data_strips = 1;
+  config.faults &= bit(power_all);
+  config.moves = false;
+  if (plan.lagging_logs) config.shards = 2 + static_cast<std::uint32_t>(decisions.choose(Site::shards, 2));
 }
 
 bool is_valid(const std::string& word) {
@@ -175,6 +184,10 @@ Plan draw_plan(Decisions& decisions, const Names& words) {
   for (Config& config : plan.clusters) {
     config = draw_cluster(decisions, plan);
     if (request.has("faults")) force_faults(request.faults(), config);
+    const bool is_first = &config == &plan.clusters.front();
+    const bool needs_nodes = plan.disks || (config.forced_faults & ~bit(power_all)) != 0 ||
+                             (plan.conversions && below(2) == 0) || (plan.lagging_logs && is_first && below(3) != 0);
+    if (plan.small && !needs_nodes) shrink_to_one_node(decisions, plan, config);
   }
   plan.chaos = seconds(plan.dense ? 3 + below(3) : 8 + below(10));
   if (const auto length_ms = request.number("chaos_ms")) plan.chaos = milliseconds(*length_ms);

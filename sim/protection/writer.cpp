@@ -60,7 +60,7 @@ void Writer::submit(Link& link) {
   note_owner(link);
 
   const bool fills = link.filled_regions < regions, at_cut = !site_.state().barriers.empty();
-  const bool zeros = !fills && plan.trims && context_.one_in(at_cut ? 2 : 5);
+  const bool zeros = !fills && plan.trims && (at_cut ? !context_.one_in(3) : context_.one_in(5));
   const std::uint32_t unit = plan.unaligned ? 1 : block_cells;
   const bool whole = fills || (zeros && context_.one_in(4));
   const std::uint32_t count = whole ? region_cells : unit * (1 + below(2 * block_cells / unit));
@@ -105,9 +105,20 @@ void Writer::check_barrier(const Link& link) const {
   const cluster::Vdi* vdi = state.find(link.vdi);
   const auto barrier = state.barriers.find(link.client->served().identity);
   if (!vdi || barrier == state.barriers.end() || vdi->owner_since > owner_applied_) return;
-  for (const auto& [node, cut] : barrier->second.nodes)
-    if (node != vdi->owner && cut <= owner_applied_)
+  for (const auto& [node, cut] : barrier->second.nodes) {
+    if (cut > owner_applied_) continue;
+    if (node != vdi->owner)
       site_.fail(link.vdi + " is changed after a group cut that another owner has not confirmed");
+    else if (has_shard_before(node, cut))
+      site_.fail(link.vdi + " is changed after a group cut that another shard of its owner has not seen");
+  }
+}
+
+bool Writer::has_shard_before(NodeId node, std::uint64_t log_index) const {
+  return std::ranges::any_of(site_.world.nodes, [&](const auto& machine) {
+    return machine->running() && machine->standing().id == node &&
+           std::ranges::any_of(machine->serving_shards(), [&](const auto& each) { return each.state.applied < log_index; });
+  });
 }
 
 void Writer::on_completion(Link& link, Status status) {

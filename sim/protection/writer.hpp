@@ -40,6 +40,7 @@ class Writer final : public Host {
   void on_completion(Link& link, Status status);
   void note_owner(const Link& link);
   void check_barrier(const Link& link) const;
+  bool has_shard_before(NodeId node, std::uint64_t log_index) const;
   void drop(Link& link);
   void end_request();
 
