@@ -106,4 +106,24 @@ Readings read_and_check(Stage& stage, const Image& image) {
   return readings;
 }
 
+// Zeros may have been right by chance.
+void check_nothing_is_undone(Stage& stage, const Image& image, const Readings& before, const Readings& after) {
+  for (std::size_t number = 0; number < before.size(); ++number) {
+    const Cell& cell = image.cells[number];
+    const Stamp shown = before[number].stamp;
+    const bool was_newest = shown != 0 && shown == cell.history.back() && shown == cell.history[cell.flushed];
+    if (was_newest && after[number].kind == Reading::Kind::data && is_wrong(cell, after[number]))
+      stage.fail("a repair has undone a write: " + describe(image, number, after[number]), Violation::Class::durability);
+  }
+}
+
+void check_unwritten_objects(Stage& stage, const Image& image) {
+  const Readings readings = read_and_check(stage, image);
+  const auto is_touched = [](const Cell& cell) { return cell.history.size() > 1 || cell.may_be_hidden; };
+  for (std::size_t first = 0; first < readings.size(); first += cells_per_object)
+    if (readings[first].kind == Reading::Kind::unreadable &&
+        std::ranges::none_of(std::span(image.cells).subspan(first, cells_per_object), is_touched))
+      stage.fail("an object that never existed is lost: " + describe(image, first, readings[first]));
+}
+
 }  // namespace sd::sim::disasters

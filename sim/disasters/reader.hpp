@@ -21,6 +21,10 @@ using Readings = std::vector<Reading>;  // by cell
 Readings read_all(Stage& stage, Datacenter& site, const Image& image);
 // Likewise on a silent loss.
 Readings read_and_check(Stage& stage, const Image& image);
+// No repair takes away a flushed write that could be read `before` it. Nothing may have failed since then.
+void check_nothing_is_undone(Stage& stage, const Image& image, const Readings& before, const Readings& after);
+// An index that is left, however outdated, keeps an object that was never written from becoming unreadable.
+void check_unwritten_objects(Stage& stage, const Image& image);
 
 inline bool is_wrong(const Cell& cell, const Reading& reading) {
   return reading.kind == Reading::Kind::unreadable ||

@@ -2,9 +2,6 @@
 //
 // Some replicas miss changes, the others are lost, and the operator declares that. The VDI is used again, a further
 // loss may follow, and what can be repaired returns piece by piece. Each step waits for its effect, not for a time.
-//
-// - No repair takes away a flushed write that could be read before it.
-// - While a copy of the index is left, an object that was never written stays readable.
 #pragma once
 
 #include <optional>
@@ -32,30 +29,23 @@ class Sequence {
   void run();
 
  private:
-  void lose_replicas();
-  void lose_one_drive();
-  std::vector<Drive> outdate_replicas();
-  void bring_back(std::vector<Drive>& outdated);
-  std::vector<Drive> choose_victims(const std::vector<Drive>& outdated);
-  void exclude(std::vector<Drive>& outdated);
-  void lose_majority(std::vector<Drive>& outdated);
+  void prepare();
+  void declare_loss();
   void repair();
 
-  void choose_target();
-  NodeMachine& any_storing();  // that runs
-  // The drives of running nodes that store it, in random order. Those with its remains come first.
-  std::vector<Drive> holders(Oid oid);
-  bool keeps_indexes();  // running nodes store each one that the VDI reads
+  void lose_replicas();
+  [[nodiscard]] std::uint32_t draw_interruptions(bool begins_with_drive);
+  void outdate_replicas();
+  std::vector<Drive> draw_victims();
+  void exclude_outdated();
+  void bring_back_outdated();
+  void lose_majority();
+  void lose_one_drive();
 
   [[nodiscard]] bool may_take_snapshots() const;
   void change();
-  void use_vdi(std::uint32_t most_steps);
+  void use_vdi();
   void check();
-  void check_unwritten();
-
-  void await_membership();
-  void await_rest();
-  void let_operator_work();
 
   Stage& stage_;
   Images& images_;
@@ -65,7 +55,8 @@ class Sequence {
   Snapshotter& snapshotter_;
   std::optional<Protection>& protection_;
   Oid target_;
-  bool has_lost_ = false;
+  std::vector<Drive> outdated_;  // they have missed changes, and are still away
+  bool has_declared_ = false;
   Readings shown_;  // by the last check of the VDI, which follows the last failure
   std::uint32_t created_ = 0;  // VDIs
 };
