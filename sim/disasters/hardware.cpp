@@ -5,7 +5,8 @@
 namespace sd::sim::disasters {
 
 Time Hardware::draw_return() {
-  if (stage_.plan.dense) return !stage_.plan.returns || stage_.one_in(stage_.plan.coded && stage_.plan.salvages ? 3 : 5) ? never : when_repaired;
+  if (const Plan& plan = stage_.plan; plan.dense)
+    return !plan.returns || plan.mild || stage_.one_in(plan.coded && plan.salvages ? 3 : 8) ? never : when_repaired;
   return !stage_.plan.returns || stage_.one_in(3)
              ? never
              : stage_.now + seconds(stage_.one_in(3) ? 2 + stage_.below(6) : 10 + stage_.below(30));
@@ -38,8 +39,12 @@ bool Hardware::keeps_majority_without(const NodeMachine& machine) const {
     return std::ranges::any_of(
         serving, [&](const NodeMachine* each) { return each != &machine && each->standing().id == voter; });
   };
-  const std::vector<NodeId> voters = status_of(machine).voters;
-  return 2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
+  const auto has_majority = [&](const NodeMachine* each) {
+    const std::vector<NodeId> voters = status_of(*each).voters;
+    return 2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
+  };
+  // The leader may be changing the voters.
+  return has_majority(&machine) && std::ranges::all_of(stage_.main().serving(), has_majority);
 }
 
 bool Hardware::may_stop(const NodeMachine& machine) const {

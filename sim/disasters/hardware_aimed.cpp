@@ -8,10 +8,10 @@ namespace sd::sim::disasters {
 bool Hardware::interrupt(Drive drive, bool with_node) {
   NodeMachine& victim = machine(drive.first);
   if (!victim.running()) return false;
-  if (!with_node && drive.second != 0)
+  if (!with_node && std::ranges::count(victim.disks_in_use(), drive.second) > 0)
     fail_drive(victim, drive.second, when_repaired, false);
   else if (keeps_majority_without(victim) && may_stop(victim))
-    fail_node(victim, stage_.plan.returns && !stage_.plan.mild && stage_.one_in(8) ? never : when_repaired);
+    fail_node(victim, stage_.plan.returns && stage_.plan.indexes && !stage_.plan.mild && stage_.one_in(8) ? never : when_repaired);
   else
     return false;
   return true;
@@ -22,7 +22,7 @@ bool Hardware::lose(Drive drive) {
   NodeMachine& victim = machine(drive.first);
   if (!victim.running() || drives_.contains(drive)) return true;
   const bool may_take_node = !plan.mild && may_stop(victim);
-  if (drive.second != 0 && (!may_take_node || !stage_.one_in(6))) {
+  if (drive.second != 0 && (!may_take_node || !stage_.one_in(10))) {
     const bool while_down = plan.restarts && stage_.one_in(2);
     fail_drive(victim, drive.second, draw_return(), while_down);
     if (plan.restarts && !while_down && !plan.mild && !stage_.one_in(4)) crash(victim, true);

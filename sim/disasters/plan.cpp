@@ -42,7 +42,7 @@ constexpr std::array topics{
     "indexes=1 snapshots=1 trims=1 salvages=0 wide=0",
     "indexes=1 snapshots=0 trims=1 salvages=0",
     "indexes=1 snapshots=1 trims=0 coded=1 wide=1 returns=0",
-    "indexes=1 snapshots=0 trims=1 coded=1 wide=1",
+    "majority=1 snapshots=0 trims=1 salvages=0 wide=0 late_recovery=0",
     "indexes=0 snapshots=0 trims=0 twice=1 salvages=1 wide=0",
     "indexes=0 snapshots=0 trims=0 twice=1 salvages=1 coded=1 drives=1 late_recovery=0",
     "indexes=0 snapshots=0 trims=0 full_drives=1 extents=0 wide=0 returns=0",
@@ -51,7 +51,7 @@ constexpr std::array topics{
     "indexes=0 snapshots=0 trims=0 drives=1 late_recovery=1 restarts=1 wide=0",
     "indexes=0 snapshots=0 trims=0 rebuilds=1",
     "majority=1 snapshots=0 trims=1 salvages=0 wide=0",
-    "mild=1 snapshots=0 trims=0 late_recovery=1",
+    "mild=1 snapshots=0 trims=0 late_recovery=1 restarts=0 wide=0",
     "indexes=0 snapshots=1 conversions=1",
     "indexes=0 mirror=1 returns=0 wide=0",
 };
@@ -73,15 +73,15 @@ void make_dense(Plan& plan, const auto& below) {
   plan.objects += plan.untouched;
   Config& config = plan.cluster;
   config.data_strips = plan.coded ? 2 + below(8) / 7 : 1;
-  config.copies = below(plan.majority && !plan.coded ? 2 : 16) == 0 ? 3 : plan.coded || plan.mild || below(16) != 0 ? 2 : 1;
+  config.copies = below(plan.majority && !plan.coded ? 2 : 24) == 0 ? 3 : plan.coded || plan.mild || below(24) != 0 ? 2 : 1;
   config.disks = plan.drives || plan.directories ? 2 + (below(6) == 0 ? 0 : 1) : 1;
-  if (plan.rebuilds && below(4) != 0) config.disks = 2;
+  if ((plan.rebuilds || (plan.full_drives && plan.drives)) && below(4) != 0) config.disks = 2;
   const std::uint32_t spare = plan.wide ? 2 + below(2) : (plan.twice || plan.mild || plan.indexes ? 1 : 0) + below(4) / 3;
   const std::uint32_t storing = std::max(config.strips(), 2U) + spare;
   const std::uint32_t least = plan.directories ? 1 : plan.majority || (plan.drives && !plan.rebuilds && below(4) != 0) ? 3 : 5;
   config.zones = config.nodes = std::max(storing, least);
   config.gateways = plan.majority ? 0 : config.nodes - storing;
-  config.grace_ms = below(5) == 0 ? 1000 * below(3) : 600'000;
+  config.grace_ms = below(8) == 0 ? 1000 * below(3) : 600'000;
   config.trims = below(4) != 0;
   config.journal_bytes = 1U << 20;
   config.lease = milliseconds(600);

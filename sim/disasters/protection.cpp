@@ -75,10 +75,21 @@ bool Protection::sync(Time limit) {
     return mirrors.empty() ? 0 : mirrors.begin()->second.transfers;
   };
   const std::uint64_t before = transfers();
+  const std::uint64_t first_held = first_held_cut();
   const bool has_sent = error_of(stage_.call(client::MirrorSync{"dr"})).empty() &&
                         stage_.until([&] { return transfers() > before; }, limit);
+  const auto& copies = stage_.sites.back().state().mirrors.by_name;
+  if (first_held != 0 && first_held_cut() != 0 && !copies.empty() && copies.begin()->second.current >= first_held)
+    stage_.fail("the mirror sends a VDI that may have older data");
   check_secondary();
   return has_sent;
+}
+
+std::uint64_t Protection::first_held_cut() {
+  const cluster::State& state = stage_.main().state();
+  const cluster::Vdi* vdi = state.find(images_.front().name);
+  if (!vdi || state.mirrors.empty() || doubt_of(state, *vdi) != cluster::Doubt::older) return 0;
+  return state.mirrors.by_name.begin()->second.next_serial;
 }
 
 void Protection::check_secondary() {

@@ -1,6 +1,7 @@
 // Mirrors the first VDI to a second cluster, and backs it up.
 //
 // - The secondary never goes back to older data, until the operator has acknowledged a loss.
+// - It receives no cut that is taken and sent while the log says that the VDI may have older data.
 // - A backup that succeeds has what its snapshot reads as.
 #pragma once
 
@@ -34,6 +35,7 @@ class Protection {
   };
   using Input = std::function<void(mirror::Agent&, mirror::Effects&)>;
 
+  std::uint64_t first_held_cut();  // the serial of the next cut, if the VDI may have older data; otherwise 0
   void tick();
   void feed(MachineId node, const Input& input);
   bool save(const std::string& tag);

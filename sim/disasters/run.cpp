@@ -35,7 +35,7 @@ class Run {
   void set_up() {
     const Plan& plan = stage_.plan;
     for (const auto& machine : stage_.main().world.nodes)
-      machine->set_disks_only(machine->drives() > 1 && (plan.directories || plan.dense || stage_.one_in(2)) && !stage_.one_in(8));
+      machine->set_disks_only(machine->drives() > 1 && (plan.directories || (plan.dense ? !plan.rebuilds : stage_.one_in(2))) && !stage_.one_in(8));
     for (Datacenter& site : stage_.sites) {
       for (const auto& machine : site.world.nodes) machine->set_wall_clock(plan.mirror ? seconds(1'800'000'000) : 0);
       site.world.begin(true);

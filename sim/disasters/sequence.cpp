@@ -1,6 +1,7 @@
 #include "sim/disasters/sequence.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "sim/disasters/pacing.hpp"
@@ -15,7 +16,7 @@ void Sequence::run() {
   const Plan& plan = stage_.plan;
   prepare();
   for (std::uint32_t left = plan.twice && !plan.mild && !plan.directories ? 2 : 1; left > 0; --left) {
-    if (!has_declared_ || stage_.one_in(8)) target_ = draw_target(stage_, images_.front());
+    if (!has_declared_ || stage_.one_in(16)) target_ = draw_target(stage_, images_.front());
     operator_.pauses_recovery = plan.late_recovery;
     if (plan.late_recovery) await_remedies(stage_, operator_);
     plan.mild ? lose_one_drive() : lose_replicas();
@@ -94,29 +95,33 @@ void Sequence::lose_replicas() {
     hardware_.lose(victim);
   }
   if (plan.rebuilds && !outdated_.empty()) hardware_.rebuild(outdated_.front().first);
-  if (!stage_.one_in(plan.indexes && !plan.snapshots && !plan.coded ? 2 : 8)) bring_back_outdated();
+  if (outdated_.size() > 1 && !stage_.one_in(8)) outdated_.erase(outdated_.begin());  // a drive, which stays out
+  if (!stage_.one_in(plan.indexes && !plan.snapshots && !plan.coded ? 2 : 16)) bring_back_outdated();
 }
 
 // An erasure code outvotes a strip that has missed a write, but not one that has missed a removal.
 std::uint32_t Sequence::draw_interruptions(bool begins_with_drive) {
   const Plan& plan = stage_.plan;
-  if (plan.coded && !plan.trims ? !stage_.one_in(4) : stage_.one_in(16)) return 0;
+  if (plan.coded && !plan.trims ? !stage_.one_in(4) : stage_.one_in(32)) return 0;
   return begins_with_drive && !plan.rebuilds ? 1 + stage_.below(2) : 1;
 }
 
 void Sequence::outdate_replicas() {
   const Plan& plan = stage_.plan;
   outdated_.clear();
-  const bool begins_with_drive = plan.drives && (plan.late_recovery || plan.rebuilds) != stage_.one_in(12);
+  const bool begins_with_drive = plan.drives && (plan.late_recovery || plan.rebuilds) != stage_.one_in(plan.full_drives ? 5 : 24);
   for (std::uint32_t left = draw_interruptions(begins_with_drive); left > 0; --left) {
     std::vector<Drive> all = holders_of(stage_, target_);
     std::erase_if(all, [&](const Drive& each) { return std::ranges::count(outdated_, each.first, &Drive::first) > 0; });
-    const Drive chosen = all.empty() ? draw_other_node(stage_, outdated_) : all.front();
+    Drive chosen = all.empty() ? draw_other_node(stage_, outdated_) : all.front();
     const bool with_node = !outdated_.empty() || !begins_with_drive;
+    if (!with_node) chosen.second = std::max<std::uint8_t>(chosen.second, 1);
+    if (plan.full_drives && !with_node) hardware_.leave_space(chosen.first, sequences::within_reserve);
     if ((with_node && plan.cluster.copies == 1) || !hardware_.interrupt(chosen, with_node)) return;
     outdated_.push_back(chosen);
     await_membership(stage_);
     change();
+    if (protection_) protection_->sync(seconds(2));
     if (may_take_snapshots() && stage_.one_in(3)) stage_.one_in(2) ? snapshotter_.change() : snapshotter_.hide_entry();
     if (plan.trims && plan.cluster.trims) stage_.pass(milliseconds(200));  // until empty objects are removed
     if (plan.majority && !stage_.one_in(4)) stage_.call(client::VdiCreate{"n" + std::to_string(++created_), 1U << 20});
@@ -136,7 +141,7 @@ std::vector<Drive> Sequence::draw_victims() {
     const std::size_t needed = plan.cluster.copies - std::min<std::size_t>(plan.cluster.copies - 1, outdated_.size());
     victims.resize(std::min(victims.size(), spares_most ? 1 : needed));
   }
-  if (victims.empty() || stage_.one_in(plan.indexes && !plan.coded ? 3 : 12))
+  if (victims.empty() || stage_.one_in(plan.indexes && !plan.coded ? 3 : 24))
     victims.push_back(draw_other_node(stage_, victims));
   return victims;
 }
@@ -169,20 +174,18 @@ void Sequence::lose_majority() {
 // Within the redundancy: afterwards nodes are only away, one at a time. A drain keeps the history open.
 void Sequence::lose_one_drive() {
   const auto& nodes = stage_.main().world.nodes;
-  if (!stage_.one_in(6)) stage_.call(client::NodeDrain{nodes[draw_other_node(stage_, {}).first]->standing().id, true});
+  const std::vector<Drive> holders = holders_of(stage_, target_);
+  if (holders.empty()) return;
+  if (!stage_.one_in(6)) stage_.call(client::NodeDrain{nodes[draw_other_node(stage_, holders).first]->standing().id, true});
   await_rest(stage_);
   guest_.has_met_disaster = true;
-  const std::vector<Drive> victims = holders_of(stage_, target_);
-  if (victims.empty()) return;
-  hardware_.lose(victims.front());
-  NodeMachine& damaged = *nodes[victims.front().first];
-  for (const auto& absent : nodes) {
-    if (absent.get() == &damaged || absent->options().vnodes == 0) continue;
+  hardware_.lose(holders.front());
+  for (const Drive& absent : holders | std::views::drop(1)) {
     await_membership(stage_);
-    if (!hardware_.interrupt({absent->id(), 0}, true)) continue;
+    if (!hardware_.interrupt(absent, true)) continue;
     await_membership(stage_);
-    if (!stage_.one_in(4)) hardware_.restart(damaged);
-    hardware_.bring_back({absent->id(), 0});
+    if (!stage_.one_in(8)) hardware_.restart(*nodes[holders.front().first]);
+    hardware_.bring_back(absent);
   }
 }
 
@@ -207,7 +210,7 @@ void Sequence::use_vdi() {
     if (is_possible && stage_.below(100) < percent)
       steps.insert(steps.begin() + stage_.below(steps.size() + 1), std::move(step));
   };
-  add(true, plan.trims ? 25 : 50, [this] { change(); });
+  add(true, plan.trims ? 25 : plan.full_drives || plan.mirror ? 85 : 50, [this] { change(); });
   add(plan.snapshots && !plan.trims, 50, [this] { change(); });
   add(plan.trims && plan.snapshots, 40, [this] { guest_.begin_unused_trims(images_.front()); });
   add(may_take_snapshots(), plan.trims ? 65 : 30, [this] { snapshotter_.hide_entry(); });
