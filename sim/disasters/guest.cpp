@@ -57,10 +57,10 @@ void Guest::begin_changes(Image& image) {
   const bool trims_all = stage_.plan.trims && stage_.one_in(2);
   for (std::size_t object = stage_.plan.untouched; object < stage_.plan.objects; ++object) {
     const std::size_t base = object * cells_per_object;
-    const Kind kind = stage_.plan.trims && stage_.one_in(3)   ? Kind::trim
+    const Kind kind = stage_.plan.trims && stage_.one_in(3)                               ? Kind::trim
                       : stage_.plan.coded && stage_.one_in(stage_.plan.snapshots ? 2 : 8) ? Kind::zeros
-                      : stage_.one_in(8)                      ? static_cast<Kind>(stage_.below(4))
-                                                              : Kind::flushed;
+                      : stage_.one_in(8) ? static_cast<Kind>(stage_.below(4))
+                                         : Kind::flushed;
     if (trims_all)
       begin({&image, base, base + cells_per_object, Kind::trim});
     else if (!stage_.one_in(5))
@@ -75,14 +75,16 @@ void Guest::begin_unused_trims(Image& image) {
     // The index may now name an object that stores nothing.
     for (Cell& cell : std::span(image.cells).subspan((end - 1) * cells_per_object, cells_per_object))
       cell.may_be_hidden = true;
-    stage_.main().send(*stage_.any_of(serving),
-                       client::VdiDiscard{image.name, end * limits::object_size - limits::piece_size, limits::piece_size},
-                       [this](const Reply&) { --begun_; });
+    stage_.main().send(
+        *stage_.any_of(serving),
+        client::VdiDiscard{image.name, end * limits::object_size - limits::piece_size, limits::piece_size},
+        [this](const Reply&) { --begun_; });
   }
 }
 
 bool Guest::fill_thinly(Image& image) {
-  const std::size_t unused = stage_.plan.untouched + (stage_.one_in(2) ? 0 : stage_.below(stage_.plan.objects - stage_.plan.untouched));
+  const std::size_t unused =
+      stage_.plan.untouched + (stage_.one_in(2) ? 0 : stage_.below(stage_.plan.objects - stage_.plan.untouched));
   for (const auto& [from, to] : guests::runs) {
     for (std::size_t object = unused; object < stage_.plan.objects; ++object)
       if (from == 0 || stage_.one_in(3))

@@ -56,7 +56,8 @@ bool Hardware::may_stop(const NodeMachine& machine) const {
     const bool is_outdated =
         each->running() ? !stage_.main().is_current(*each)
                         : last_applied_.contains(each->id()) && last_applied_.at(each->id()) < stage_.main().founded_at;
-    return !is_outdated && each->options().vnodes > 0 && ((!nodes_.contains(each->id()) && !is_blank) || can_start(each->id()));
+    return !is_outdated && each->options().vnodes > 0 &&
+           ((!nodes_.contains(each->id()) && !is_blank) || can_start(each->id()));
   });
   return will_run > 1;
 }

@@ -78,7 +78,8 @@ class Hardware {
   std::map<MachineId, std::uint64_t> last_applied_;                   // when each node last failed
   std::map<MachineId, std::pair<NodeId, std::uint64_t>> unreported_;  // nodes, and the log index when a drive failed
   std::set<Drive> salvaged_;
-  std::map<MachineId, std::uint64_t> last_created_;  // the log index of the newest VDI that each node knew when it failed
+  std::map<MachineId, std::uint64_t>
+      last_created_;  // the log index of the newest VDI that each node knew when it failed
   std::set<MachineId> replaced_, with_newer_log_;
 };
 

@@ -11,7 +11,9 @@ bool Hardware::interrupt(Drive drive, bool with_node) {
   if (!with_node && std::ranges::count(victim.disks_in_use(), drive.second) > 0)
     fail_drive(victim, drive.second, when_repaired, false);
   else if (keeps_majority_without(victim) && may_stop(victim))
-    fail_node(victim, stage_.plan.returns && stage_.plan.indexes && !stage_.plan.mild && stage_.one_in(8) ? never : when_repaired);
+    fail_node(victim, stage_.plan.returns && stage_.plan.indexes && !stage_.plan.mild && stage_.one_in(8)
+                          ? never
+                          : when_repaired);
   else
     return false;
   return true;
@@ -66,7 +68,9 @@ std::optional<Drive> Hardware::repair_one() {
 
 void Hardware::rebuild(MachineId node) {
   NodeMachine& victim = machine(node);
-  if (!victim.running() || (victim.disks_in_use().size() < 2 && !has_drives_to_salvage(node)) || !keeps_majority_without(victim)) return;
+  if (!victim.running() || (victim.disks_in_use().size() < 2 && !has_drives_to_salvage(node)) ||
+      !keeps_majority_without(victim))
+    return;
   stage_.trace("faults", victim.name() + " is rebuilt");
   assess();
   victim.die(false);

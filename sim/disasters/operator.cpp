@@ -43,7 +43,8 @@ bool Operator::act() {
   for (const client::Finding& finding : findings()) {
     if (finding.text.contains("`dog node undrain`") && undrain()) return true;
     for (const client::Remedy& remedy : finding.remedies)
-      if (std::ranges::count(remedies, remedy) == 0 && !(stage_.plan.mild && remedy.gives_up_data())) remedies.push_back(remedy);
+      if (std::ranges::count(remedies, remedy) == 0 && !(stage_.plan.mild && remedy.gives_up_data()))
+        remedies.push_back(remedy);
   }
   for (std::size_t i = remedies.size(); i > 1; --i) std::swap(remedies[i - 1], remedies[stage_.below(i)]);
   if (!gives_up_early)
@@ -85,8 +86,8 @@ bool Operator::look_after_machines() {
   for (const Drive& drive : hardware_.usable_drives_of_dead())
     if (salvage(stage_.plan.salvages ? *serving.front() : *stage_.any_of(serving), drive)) return true;
   // A salvage has to wait for recovery, which needs nodes.
-  const auto alive =
-      std::ranges::count_if(site.world.nodes, [&](const auto& each) { return each->options().vnodes > 0 && !hardware_.is_dead(each->id()); });
+  const auto alive = std::ranges::count_if(
+      site.world.nodes, [&](const auto& each) { return each->options().vnodes > 0 && !hardware_.is_dead(each->id()); });
   const bool lacks_nodes =
       std::cmp_less(alive, stage_.plan.cluster.strips()) && !is_all_assessed(site.state()) && stage_.one_in(20);
   for (const auto& machine : site.world.nodes)
@@ -134,7 +135,8 @@ bool Operator::apply(const client::Remedy& remedy) {
 bool Operator::dismiss(NodeMachine& machine, const client::Remedy& remedy) {
   const bool keeps_directory = !stage_.plan.directories && !stage_.plan.rebuilds;  // which has the list of drives
   const auto last = static_cast<std::uint8_t>(machine.drives() - 1);
-  if (remedy.subject == NodeMachine::drive_path(last) && machine.disk.has_failed(last) && keeps_directory && stage_.one_in(2)) {
+  if (remedy.subject == NodeMachine::drive_path(last) && machine.disk.has_failed(last) && keeps_directory &&
+      stage_.one_in(2)) {
     if (status_of(machine).misses_disk) return false;
     hardware_.restart(machine, true);
     if (machine.running() && status_of(machine).open &&

@@ -24,9 +24,13 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 35},
                           Row{"huge", &Plan::huge, 2},
                           Row{"trims", &Plan::trims, 35},
                           Row{"mirror", &Plan::mirror, 8}};
-constexpr std::array dense_rows{Row{"dense", &Plan::dense, 96}, Row{"indexes", &Plan::indexes, 40},
-                                Row{"late_recovery", &Plan::late_recovery, 25}, Row{"rebuilds", &Plan::rebuilds, 5},
-                                Row{"salvages", &Plan::salvages, 10}, Row{"wide", &Plan::wide, 10}, Row{"mild", &Plan::mild, 0}};
+constexpr std::array dense_rows{Row{"dense", &Plan::dense, 96},
+                                Row{"indexes", &Plan::indexes, 40},
+                                Row{"late_recovery", &Plan::late_recovery, 25},
+                                Row{"rebuilds", &Plan::rebuilds, 5},
+                                Row{"salvages", &Plan::salvages, 10},
+                                Row{"wide", &Plan::wide, 10},
+                                Row{"mild", &Plan::mild, 0}};
 constexpr auto all_rows = [] {
   std::array<Row, rows.size() + dense_rows.size()> all{};
   std::ranges::copy(dense_rows, std::ranges::copy(rows, all.begin()).out);
@@ -73,12 +77,17 @@ void make_dense(Plan& plan, const auto& below) {
   plan.objects += plan.untouched;
   Config& config = plan.cluster;
   config.data_strips = plan.coded ? 2 + below(8) / 7 : 1;
-  config.copies = below(plan.majority && !plan.coded ? 2 : 24) == 0 ? 3 : plan.coded || plan.mild || below(24) != 0 ? 2 : 1;
+  config.copies = below(plan.majority && !plan.coded ? 2 : 24) == 0 ? 3
+                  : plan.coded || plan.mild || below(24) != 0       ? 2
+                                                                    : 1;
   config.disks = plan.drives || plan.directories ? 2 + (below(6) == 0 ? 0 : 1) : 1;
   if ((plan.rebuilds || (plan.full_drives && plan.drives)) && below(4) != 0) config.disks = 2;
-  const std::uint32_t spare = plan.wide ? 2 + below(2) : (plan.twice || plan.mild || plan.indexes ? 1 : 0) + below(4) / 3;
+  const std::uint32_t spare =
+      plan.wide ? 2 + below(2) : (plan.twice || plan.mild || plan.indexes ? 1 : 0) + below(4) / 3;
   const std::uint32_t storing = std::max(config.strips(), 2U) + spare;
-  const std::uint32_t least = plan.directories ? 1 : plan.majority || (plan.drives && !plan.rebuilds && below(4) != 0) ? 3 : 5;
+  const std::uint32_t least = plan.directories                                                    ? 1
+                              : plan.majority || (plan.drives && !plan.rebuilds && below(4) != 0) ? 3
+                                                                                                  : 5;
   config.zones = config.nodes = std::max(storing, least);
   config.gateways = plan.majority ? 0 : config.nodes - storing;
   config.grace_ms = below(8) == 0 ? 1000 * below(3) : 600'000;
@@ -133,9 +142,10 @@ std::vector<std::pair<std::string, bool>> switches_of(const Plan& plan) { return
 
 std::string to_text(const Plan& plan) {
   const Config& config = plan.cluster;
-  const std::string text = std::to_string(config.nodes) + " nodes, " + std::to_string(config.nodes - config.gateways) + " with " + std::to_string(config.disks) + " drives, " +
-                           std::to_string(config.data_strips) + ":" + std::to_string(config.copies - 1) + ", grace " +
-                           std::to_string(config.grace_ms) + " ms:";
+  const std::string text = std::to_string(config.nodes) + " nodes, " + std::to_string(config.nodes - config.gateways) +
+                           " with " + std::to_string(config.disks) + " drives, " + std::to_string(config.data_strips) +
+                           ":" + std::to_string(config.copies - 1) + ", grace " + std::to_string(config.grace_ms) +
+                           " ms:";
   return text + planning::switches.text(plan);
 }
 

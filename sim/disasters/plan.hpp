@@ -14,7 +14,7 @@ namespace sd::sim::disasters {
 
 struct Plan {
   Config cluster;
-  std::uint32_t objects = 0;  // of each VDI
+  std::uint32_t objects = 0;    // of each VDI
   std::uint32_t untouched = 0;  // of those, the first ones: a dense run leaves them alone
   bool coded = false, drives = false, extents = false, shards = false;
   bool snapshots = false, conversions = false, full_drives = false, restarts = false;
@@ -27,8 +27,8 @@ struct Plan {
   bool trims = false;        // guests trim much, and snapshots are often deleted at once
   bool mirror = false;       // a second cluster receives a VDI, which is also backed up
 
-  bool dense = false;  // a short run that aims its failures: see sequence.hpp. Only such runs have the following.
-  bool indexes = false;        // it aims at the replicas of an index, instead of those of a data object
+  bool dense = false;    // a short run that aims its failures: see sequence.hpp. Only such runs have the following.
+  bool indexes = false;  // it aims at the replicas of an index, instead of those of a data object
   bool late_recovery = false;  // recovery is switched off during the failures
   bool rebuilds = false;       // single nodes lose their data directories
   bool salvages = false;       // what is lost never returns to its node, but can often be salvaged

@@ -79,7 +79,8 @@ bool Protection::sync(Time limit) {
   const bool has_sent = error_of(stage_.call(client::MirrorSync{"dr"})).empty() &&
                         stage_.until([&] { return transfers() > before; }, limit);
   const auto& copies = stage_.sites.back().state().mirrors.by_name;
-  if (first_held != 0 && first_held_cut() != 0 && !copies.empty() && copies.begin()->second.current >= first_held)
+  if (first_held != 0 && first_held_cut() != 0 && !copies.empty() &&
+      std::max(copies.begin()->second.current, copies.begin()->second.transfer.manifest.serial) >= first_held)
     stage_.fail("the mirror sends a VDI that may have older data");
   check_secondary();
   return has_sent;

@@ -1,7 +1,7 @@
 // Mirrors the first VDI to a second cluster, and backs it up.
 //
 // - The secondary never goes back to older data, until the operator has acknowledged a loss.
-// - It receives no cut that is taken and sent while the log says that the VDI may have older data.
+// - No transfer begins of a cut that was taken while the VDI may have older data, until that doubt ends.
 // - A backup that succeeds has what its snapshot reads as.
 #pragma once
 

@@ -113,7 +113,8 @@ void check_nothing_is_undone(Stage& stage, const Image& image, const Readings& b
     const Stamp shown = before[number].stamp;
     const bool was_newest = shown != 0 && shown == cell.history.back() && shown == cell.history[cell.flushed];
     if (was_newest && after[number].kind == Reading::Kind::data && is_wrong(cell, after[number]))
-      stage.fail("a repair has undone a write: " + describe(image, number, after[number]), Violation::Class::durability);
+      stage.fail("a repair has undone a write: " + describe(image, number, after[number]),
+                 Violation::Class::durability);
   }
 }
 

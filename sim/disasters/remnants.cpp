@@ -22,7 +22,8 @@ class OfflineStore {
   [[nodiscard]] const Store& store() const { return store_; }
   StoreDone query(ObjectKey key) { return store_.query(0, 1, key, effects_), answer(); }
   StoreDone read(ObjectKey key) {
-    return store_.read(0, 1, key, 0, key.oid.original().is_data() ? used_bytes : limits::block_size, effects_), answer();
+    return store_.read(0, 1, key, 0, key.oid.original().is_data() ? used_bytes : limits::block_size, effects_),
+           answer();
   }
   StoreDone read_chunk(ObjectKey key, std::uint32_t chunk) {
     return store_.read_chunk(0, 1, key, chunk, effects_), answer();
@@ -112,8 +113,9 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
       for (const std::uint8_t strip : drive.store().strips(oid)) {
         const StoreDone found = drive.query({oid, strip});
         const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
-        if (stage_.sink) stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
-                                    remnants::describe({oid, strip}, found));
+        if (stage_.sink)
+          stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
+                                      remnants::describe({oid, strip}, found));
         const auto own_strip = static_cast<std::uint8_t>(strip % ObjectKey::strips_per_version);
         if (found.info.incomplete || (oid.is_remains() && RemainsNote::decode(found.note).partial)) {
           if (oid.is_data())
@@ -213,7 +215,9 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
       };
       cell.may_be_hidden = cell.may_be_hidden || std::ranges::any_of(entries_read_by(state, *vdi), names_unwritten);
       cell.has_lost_base = cell.has_lost_base || !can_be_read(absent);
-      const auto returns = [&](const cluster::Vdi* entry) { return may_outlive_removal(*entry, index, copies, absent); };
+      const auto returns = [&](const cluster::Vdi* entry) {
+        return may_outlive_removal(*entry, index, copies, absent);
+      };
       if (cell.history[cell.flushed] == 0 && std::ranges::any_of(entries_read_by(state, *vdi), returns))
         cell.may_be_lost = true;
       const auto own = copies.find(Oid::data(vdi->vid, index));

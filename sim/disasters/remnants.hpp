@@ -40,7 +40,8 @@ class Remnants {
   [[nodiscard]] bool loses_witness(const cluster::Vdi& entry, const Copies& copies,
                                    const std::set<Drive>& destroyed) const;
 
-  [[nodiscard]] bool may_outlive_removal(const cluster::Vdi& entry, std::uint32_t index, const Copies& copies, const std::set<Drive>& absent) const;
+  [[nodiscard]] bool may_outlive_removal(const cluster::Vdi& entry, std::uint32_t index, const Copies& copies,
+                                         const std::set<Drive>& absent) const;
 
   Stage& stage_;
   Images& images_;

@@ -35,7 +35,9 @@ class Run {
   void set_up() {
     const Plan& plan = stage_.plan;
     for (const auto& machine : stage_.main().world.nodes)
-      machine->set_disks_only(machine->drives() > 1 && (plan.directories || (plan.dense ? !plan.rebuilds : stage_.one_in(2))) && !stage_.one_in(8));
+      machine->set_disks_only(machine->drives() > 1 &&
+                              (plan.directories || (plan.dense ? !plan.rebuilds : stage_.one_in(2))) &&
+                              !stage_.one_in(8));
     for (Datacenter& site : stage_.sites) {
       for (const auto& machine : site.world.nodes) machine->set_wall_clock(plan.mirror ? seconds(1'800'000'000) : 0);
       site.world.begin(true);
@@ -50,7 +52,8 @@ class Run {
       stage_.call(client::VdiCreate{name, std::uint64_t{plan.huge ? 1U << 20 : plan.objects} * limits::object_size});
       stage_.pass(milliseconds(100));  // until every node has applied that
       images_.push_back({name, std::vector<Cell>(std::size_t{plan.objects} * cells_per_object)});
-      if (!(plan.dense ? guest_.fill_thinly(images_.back()) : guest_.fill(images_.back(), stage_.below(2), plan.objects)))
+      if (!(plan.dense ? guest_.fill_thinly(images_.back())
+                       : guest_.fill(images_.back(), stage_.below(2), plan.objects)))
         stage_.fail("a healthy cluster refuses writes");
       check_footprint(images_.back());
     }
@@ -65,8 +68,9 @@ class Run {
     if (protection_ && !(protection_->sync(seconds(60)) && protection_->back_up()))
       stage_.fail("a healthy cluster is not protected");
     if (plan.conversions && !plan.mirror && !plan.majority && !plan.mild && !(plan.dense && stage_.one_in(2)))
-      stage_.call(client::VdiAlterCopy{
-          "a", static_cast<std::uint8_t>(std::min(plan.cluster.nodes - plan.cluster.gateways, plan.cluster.copies % 3 + 1))});
+      stage_.call(
+          client::VdiAlterCopy{"a", static_cast<std::uint8_t>(std::min(plan.cluster.nodes - plan.cluster.gateways,
+                                                                       plan.cluster.copies % 3 + 1))});
   }
 
   void check_footprint(const Image& image) {
@@ -108,9 +112,9 @@ class Run {
     // A log that is replaced may not have the snapshot.
     const bool takes_snapshots = stage_.plan.snapshots && !stage_.plan.majority;
     if (takes_snapshots && stage_.one_in(stage_.plan.trims ? 3 : 24)) {
- guest_.pause();
- snapshotter_.hide_entry();
-}
+      guest_.pause();
+      snapshotter_.hide_entry();
+    }
     if (!stage_.one_in(4)) return;
     guest_.pause();
     if (takes_snapshots && stage_.one_in(2)) snapshotter_.change();
@@ -258,7 +262,7 @@ class Run {
   Operator operator_{stage_, hardware_};
   Snapshotter snapshotter_{stage_, images_, hardware_};
   std::optional<Protection> protection_;
-  std::vector<Readings> last_readings_;  // by image
+  std::vector<Readings> last_readings_;   // by image
   std::uint64_t checked_ = 0, lost_ = 0;  // cells
 };
 

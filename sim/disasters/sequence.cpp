@@ -52,6 +52,11 @@ void Sequence::declare_loss() {
 
 void Sequence::repair() {
   const Plan& plan = stage_.plan;
+  if (!outdated_.empty() && !plan.salvages && !stage_.one_in(3)) {
+    bring_back_outdated();
+    await_remedies(stage_, operator_);
+    check();
+  }
   while (const std::optional<Drive> repaired = hardware_.repair_one()) {
     if (guest_.is_idle() && stage_.one_in(plan.coded && plan.majority ? 1 : 8)) {
       guest_.begin_changes(images_.front());
@@ -109,7 +114,8 @@ std::uint32_t Sequence::draw_interruptions(bool begins_with_drive) {
 void Sequence::outdate_replicas() {
   const Plan& plan = stage_.plan;
   outdated_.clear();
-  const bool begins_with_drive = plan.drives && (plan.late_recovery || plan.rebuilds) != stage_.one_in(plan.full_drives ? 5 : 24);
+  const bool begins_with_drive =
+      plan.drives && (plan.late_recovery || plan.rebuilds) != stage_.one_in(plan.full_drives ? 5 : 24);
   for (std::uint32_t left = draw_interruptions(begins_with_drive); left > 0; --left) {
     std::vector<Drive> all = holders_of(stage_, target_);
     std::erase_if(all, [&](const Drive& each) { return std::ranges::count(outdated_, each.first, &Drive::first) > 0; });
@@ -176,7 +182,8 @@ void Sequence::lose_one_drive() {
   const auto& nodes = stage_.main().world.nodes;
   const std::vector<Drive> holders = holders_of(stage_, target_);
   if (holders.empty()) return;
-  if (!stage_.one_in(6)) stage_.call(client::NodeDrain{nodes[draw_other_node(stage_, holders).first]->standing().id, true});
+  if (!stage_.one_in(6))
+    stage_.call(client::NodeDrain{nodes[draw_other_node(stage_, holders).first]->standing().id, true});
   await_rest(stage_);
   guest_.has_met_disaster = true;
   hardware_.lose(holders.front());
@@ -219,7 +226,8 @@ void Sequence::use_vdi() {
     hardware_.restart_one();
     await_membership(stage_);
   });
-  add(plan.conversions && !plan.mirror, 60, [&] { stage_.call(client::VdiFlatten{images_.front().name, plan.objects}); });
+  add(plan.conversions && !plan.mirror, 60,
+      [&] { stage_.call(client::VdiFlatten{images_.front().name, plan.objects}); });
   guest_.pause();
   for (const auto& step : steps) {
     step();

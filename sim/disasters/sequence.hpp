@@ -57,7 +57,7 @@ class Sequence {
   Oid target_;
   std::vector<Drive> outdated_;  // they have missed changes, and are still away
   bool has_declared_ = false;
-  Readings shown_;  // by the last check of the VDI, which follows the last failure
+  Readings shown_;             // by the last check of the VDI, which follows the last failure
   std::uint32_t created_ = 0;  // VDIs
 };
 

@@ -21,10 +21,12 @@ void CopyDamage::strike_cut(Cluster& site, const Transition& change) {
   if (mirror->role == cluster::MirrorRole::primary) return;
   for (const auto& [vid, entry] : change.after.vdis) {
     const cluster::Vdi* before = change.before.find(vid);
-    if (!entry.sealed || !before || before->sealed || !entry.is_snapshot() || !has_member(*mirror, entry.name)) continue;
+    if (!entry.sealed || !before || before->sealed || !entry.is_snapshot() || !has_member(*mirror, entry.name))
+      continue;
     context_.after(context_.below(milliseconds(10)), [this, &site, vid, created = entry.created_index] {
       for (std::uint32_t block = 0; block < region_blocks; ++block)
-        if (const cluster::Vdi* cut = site.state().find(vid); cut && cut->created_index == created && context_.one_in(2))
+        if (const cluster::Vdi* cut = site.state().find(vid);
+            cut && cut->created_index == created && context_.one_in(2))
           destroy(site, *cut, block);
     });
   }

@@ -117,7 +117,8 @@ void Writer::check_barrier(const Link& link) const {
 bool Writer::has_shard_before(NodeId node, std::uint64_t log_index) const {
   return std::ranges::any_of(site_.world.nodes, [&](const auto& machine) {
     return machine->running() && machine->standing().id == node &&
-           std::ranges::any_of(machine->serving_shards(), [&](const auto& each) { return each.state.applied < log_index; });
+           std::ranges::any_of(machine->serving_shards(),
+                               [&](const auto& each) { return each.state.applied < log_index; });
   });
 }
 
