@@ -119,7 +119,7 @@ constexpr std::string_view small_pair =
     "faults=none chaos_ms=6000 trims=0 lagging_logs=0 skewed_clocks=0 jumping_clocks=0 link_faults=0 corruption=0 "
     "full_target=0 rollbacks=0 deletions=0 resizes=0 conversions=0 acls=0 flattens=0 member_changes=0 schedules=0 "
     "backups=0 switch_overs=0 forced_promotions=0 clones=0 damage=0 archive_damage=0 target_outages=0 "
-    "idle_vdis=0 disks=0 dense=1";
+    "idle_vdis=0 disks=0 dense=1 small=0";
 
 constexpr Steering of_two_clusters[] = {
     {SimBug::backup_counts_unsaved, "backups=1 chaos_ms=10000"},
@@ -154,7 +154,7 @@ constexpr Steering of_two_clusters[] = {
 
 constexpr std::string_view small_disaster =
     "coded=0 drives=0 extents=0 shards=0 snapshots=0 conversions=0 full_drives=0 restarts=0 majority=0 directories=0 "
-    "returns=1 twice=0 hasty=1 trims=0 mirror=0";
+    "returns=1 twice=0 hasty=1 trims=0 mirror=0 dense=0";
 
 constexpr Steering of_disasters[] = {
     {SimBug::old_copy_outranks_marker, "drives=1 full_drives=1 hasty=0"},

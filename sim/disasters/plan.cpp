@@ -38,7 +38,8 @@ constexpr auto all_rows = [] {
 }();
 constexpr Switches<Plan> switches{all_rows};
 
-// A dense run has one topic: switches that need each other. The seed draws the others.
+// Most dense runs have one topic: switches that need each other. The seed draws the others. A topic that is listed
+// twice is twice as likely.
 constexpr std::string_view plain =
     "majority=0 directories=0 full_drives=0 mirror=0 twice=0 coded=0 drives=0 conversions=0 hasty=1 returns=1 ";
 constexpr std::array topics{
@@ -68,28 +69,38 @@ Words words_of_topic(std::uint64_t number) {
   return words;
 }
 
+std::uint32_t draw_copies(const Plan& plan, const auto& below) {
+  if (below(plan.majority && !plan.coded ? 2 : 24) == 0) return 3;
+  return plan.coded || plan.mild || below(24) != 0 ? 2 : 1;
+}
+
+std::uint32_t draw_drives(const Plan& plan, const auto& below) {
+  if (!plan.drives && !plan.directories) return 1;
+  const std::uint32_t usual = below(6) == 0 ? 2 : 3;
+  return (plan.rebuilds || (plan.full_drives && plan.drives)) && below(4) != 0 ? 2 : usual;
+}
+
 // Few nodes store data, so that a failure meets most objects. Gateways keep the majority.
+void draw_nodes(Plan& plan, const auto& below) {
+  Config& config = plan.cluster;
+  const std::uint32_t needed = plan.twice || plan.mild || plan.indexes ? 1 : 0;
+  const std::uint32_t storing = std::max(config.strips(), 2U) + (plan.wide ? 2 + below(2) : needed + below(4) / 3);
+  std::uint32_t voters = 1;
+  if (!plan.directories) voters = plan.majority || (plan.drives && !plan.rebuilds && below(4) != 0) ? 3 : 5;
+  config.zones = config.nodes = std::max(storing, voters);
+  config.gateways = plan.majority ? 0 : config.nodes - storing;
+}
+
 void make_dense(Plan& plan, const auto& below) {
   if (plan.mild) plan.majority = plan.directories = plan.full_drives = plan.rebuilds = false;
   plan.drives = plan.drives || plan.mild || plan.rebuilds;
-  plan.objects = plan.mirror ? 2 : (plan.indexes ? 1 : 4) + below(5);
   plan.untouched = plan.indexes && !plan.mirror ? 3 : 0;
-  plan.objects += plan.untouched;
+  plan.objects = plan.mirror ? 2 : plan.untouched + (plan.indexes ? 1 : 4) + below(5);
   Config& config = plan.cluster;
   config.data_strips = plan.coded ? 2 + below(8) / 7 : 1;
-  config.copies = below(plan.majority && !plan.coded ? 2 : 24) == 0 ? 3
-                  : plan.coded || plan.mild || below(24) != 0       ? 2
-                                                                    : 1;
-  config.disks = plan.drives || plan.directories ? 2 + (below(6) == 0 ? 0 : 1) : 1;
-  if ((plan.rebuilds || (plan.full_drives && plan.drives)) && below(4) != 0) config.disks = 2;
-  const std::uint32_t spare =
-      plan.wide ? 2 + below(2) : (plan.twice || plan.mild || plan.indexes ? 1 : 0) + below(4) / 3;
-  const std::uint32_t storing = std::max(config.strips(), 2U) + spare;
-  const std::uint32_t least = plan.directories                                                    ? 1
-                              : plan.majority || (plan.drives && !plan.rebuilds && below(4) != 0) ? 3
-                                                                                                  : 5;
-  config.zones = config.nodes = std::max(storing, least);
-  config.gateways = plan.majority ? 0 : config.nodes - storing;
+  config.copies = draw_copies(plan, below);
+  config.disks = draw_drives(plan, below);
+  draw_nodes(plan, below);
   config.grace_ms = below(8) == 0 ? 1000 * below(3) : 600'000;
   config.trims = below(4) != 0;
   config.journal_bytes = 1U << 20;
