@@ -192,6 +192,7 @@
   X(trimmed_fill_stays, "trimmed data from a salvaged drive stay when the index returns and ends the loss")           \
   X(guessed_object_is_lost, "a rebuilt index names an object on a guess, which then counts as lost")                  \
   X(outdated_strip_is_awaited, "after a declared loss, an object waits for strips that no node can have")             \
+  X(pending_strip_awaits_lost_node, "a lone strip whose first write is pending waits for a node that is given up")    \
   X(absent_node_vouches, "a lost node that rejoins is a witness, although the others could have served without it")   \
   X(lost_epoch_keeps_layout, "an epoch that a forced recovery assumes has the pool layouts of other members")         \
   X(salvage_skips_remains, "a salvage ignores the remains that the drive holds of an earlier loss")                   \

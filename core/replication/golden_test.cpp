@@ -170,6 +170,11 @@ TEST(Verdict, PlantedBugsAreNoticed) {
   const std::vector<std::string> stray = {
       "code 2:1", "periods 10: a b c ; 20: a b c", "accepted 20", "a strip 1 5.0/9", "b nothing", "c nothing", "judge"};
   EXPECT_NE(says(SimBug::outdated_strip_is_awaited, stray), says(SimBug::count, stray));
+
+  const std::vector<std::string> pending = {"code 2:1",    "periods 10: a b ; 20: b c", "given_up 10: a",
+                                            "declared 20", "b declared_lost 10",        "c strip 1 0.0/0 5.0/1",
+                                            "judge"};
+  EXPECT_NE(says(SimBug::pending_strip_awaits_lost_node, pending), says(SimBug::count, pending));
 }
 #endif
 
