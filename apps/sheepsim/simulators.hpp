@@ -15,6 +15,7 @@ enum class SimulatorId : std::uint8_t {
   io_path,
   store,
   cluster_log,
+  replicas,
   incidents,
   streams
 };

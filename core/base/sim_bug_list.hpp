@@ -192,6 +192,7 @@
   X(trimmed_fill_stays, "trimmed data from a salvaged drive stay when the index returns and ends the loss")           \
   X(guessed_object_is_lost, "a rebuilt index names an object on a guess, which then counts as lost")                  \
   X(outdated_strip_is_awaited, "after a declared loss, an object waits for strips that no node can have")             \
+  X(pending_strip_awaits_lost_node, "a lone strip whose first write is pending waits for a node that is given up")    \
   X(absent_node_vouches, "a lost node that rejoins is a witness, although the others could have served without it")   \
   X(lost_epoch_keeps_layout, "an epoch that a forced recovery assumes has the pool layouts of other members")         \
   X(salvage_skips_remains, "a salvage ignores the remains that the drive holds of an earlier loss")                   \
@@ -416,6 +417,7 @@
   X(fence_future_generation, "a query fences a generation that has not begun")                                        \
   X(damage_blinds_always, "below format level 5 a replica with damaged metadata covers no later epoch")               \
   X(failed_entry_is_done, "an index entry that waits for a retry does not count as pending cleanup")                  \
+  X(repeated_copy_reuses_version, "a copy that begins again gives its writes the versions of the first attempt")      \
   X(failed_drop_leaves_object, "an object stays stored if the entry that drops it fails, but takes effect")           \
   X(late_entry_undoes_trim, "a deleted snapshot retries an entry after its children have dropped their tombstones")   \
   X(retried_entry_is_done, "an index entry whose retry is in flight does not count as pending cleanup")               \

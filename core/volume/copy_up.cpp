@@ -153,7 +153,7 @@ void CopyUps::start_some() {
 
 void CopyUps::start(std::uint32_t index, Copy& copy) {
   // An earlier attempt has given out versions, and the owner's table may have dropped its object since.
-  const bool is_repeated = copy.generation == context_.generation;
+  const bool is_repeated = copy.generation == context_.generation && !SD_BUG(repeated_copy_reuses_version);
   const auto clear = [&] {
     const Oid oid = Oid::data(context_.vid, index);
     is_repeated ? objects_.forget_named(oid) : objects_.forget(oid);

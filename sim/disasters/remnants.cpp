@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/base/index_entry.hpp"
 #include "core/base/loss_note.hpp"
 #include "core/store/store.hpp"
@@ -20,7 +21,10 @@ class OfflineStore {
 
   [[nodiscard]] const Store& store() const { return store_; }
   StoreDone query(ObjectKey key) { return store_.query(0, 1, key, effects_), answer(); }
-  StoreDone read(ObjectKey key) { return store_.read(0, 1, key, 0, used_bytes, effects_), answer(); }
+  StoreDone read(ObjectKey key) {
+    return store_.read(0, 1, key, 0, key.oid.original().is_data() ? used_bytes : limits::block_size, effects_),
+           answer();
+  }
   StoreDone read_chunk(ObjectKey key, std::uint32_t chunk) {
     return store_.read_chunk(0, 1, key, chunk, effects_), answer();
   }
@@ -52,12 +56,13 @@ class OfflineStore {
 };
 
 std::set<Stamp> stamps_in(const StoreDone& read) {
-  std::string bytes;
-  for (const Slice& slice : read.data) bytes += slice.text();
   std::set<Stamp> stamps;
-  for (std::size_t at = 0; at < bytes.size(); at += cell_bytes)
-    if (const auto stamp = stamp_in(std::string_view(bytes).substr(at, cell_bytes)); stamp.value_or(0) != 0)
-      stamps.insert(*stamp);
+  for (const Slice& slice : read.data) {
+    SD_ASSERT(slice.size() % cell_bytes == 0, "a store reads whole blocks");
+    for (std::size_t at = 0; at < slice.size(); at += cell_bytes)
+      if (slice.text()[at] != 0)  // no stamp begins with a zero
+        if (const auto stamp = stamp_in(slice.text().substr(at, cell_bytes))) stamps.insert(*stamp);
+  }
   return stamps;
 }
 
@@ -108,8 +113,9 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
       for (const std::uint8_t strip : drive.store().strips(oid)) {
         const StoreDone found = drive.query({oid, strip});
         const Version version = found.pending.empty() ? found.info.version : found.pending.back().version;
-        stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
-                                    remnants::describe({oid, strip}, found));
+        if (stage_.sink)
+          stage_.trace("checker", machine.name() + " drive " + std::to_string(number) + " has " +
+                                      remnants::describe({oid, strip}, found));
         const auto own_strip = static_cast<std::uint8_t>(strip % ObjectKey::strips_per_version);
         if (found.info.incomplete || (oid.is_remains() && RemainsNote::decode(found.note).partial)) {
           if (oid.is_data())
@@ -118,7 +124,8 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
           continue;
         }
         if (oid == Oid::index_object(oid.vid(), 0))
-          named_.merge(remnants::named_in(drive.read({oid, strip}), oid.vid()));
+          for (const Oid named : remnants::named_in(drive.read({oid, strip}), oid.vid()))
+            named_[named] = std::max(named_[named], version);
         if (!oid.is_remains()) {
           Version& newest = (oid.is_data() && LossNote::decode(found.note).fillable.any() ? noted_ : newest_)[oid];
           newest = std::max(newest, version);
@@ -163,10 +170,19 @@ bool Remnants::loses_witness(const cluster::Vdi& entry, const Copies& copies, co
   return exists;
 }
 
+// Only absent drives have the index that records the object's removal, and an outdated index still names the object.
+bool Remnants::may_outlive_removal(const cluster::Vdi& entry, std::uint32_t index, const Copies& copies,
+                                   const std::set<Drive>& absent) const {
+  const Oid of_index = Oid::index_object(entry.vid, 0);
+  const auto named = named_.find(Oid::data(entry.vid, index));
+  return named != named_.end() && named->second < newest_.at(of_index) && !is_intact(entry, of_index, copies, absent);
+}
+
 void Remnants::assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away) {
   Copies copies;
   named_.clear();
-  for (const auto& machine : stage_.main().world.nodes) add_copies(*machine, copies);
+  for (const auto& machine : stage_.main().world.nodes)
+    if (machine->options().vnodes > 0) add_copies(*machine, copies);
   for (const auto& [node, number] : destroyed)
     stage_.trace("checker", NodeMachine::drive_path(node, number) + " is destroyed");
   std::set<Drive> absent = destroyed;
@@ -199,6 +215,11 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
       };
       cell.may_be_hidden = cell.may_be_hidden || std::ranges::any_of(entries_read_by(state, *vdi), names_unwritten);
       cell.has_lost_base = cell.has_lost_base || !can_be_read(absent);
+      const auto returns = [&](const cluster::Vdi* entry) {
+        return may_outlive_removal(*entry, index, copies, absent);
+      };
+      if (cell.history[cell.flushed] == 0 && std::ranges::any_of(entries_read_by(state, *vdi), returns))
+        cell.may_be_lost = true;
       const auto own = copies.find(Oid::data(vdi->vid, index));
       // A later trim has made it a hole, which only the index tells from a snapshot's block.
       const bool is_trimmed =
