@@ -189,6 +189,7 @@
   X(remains_replace_remains, "after a second loss, the newer remains replace those that can fill the first")          \
   X(trust_taken_back_drive, "a drive that was taken back counts as current before its copies are compared")           \
   X(trimmed_copy_fills, "a node that missed a trim brings the object back, and that ends the loss")                   \
+  X(absent_node_undoes_trim, "a node that missed a trim ends the loss of an index with the trimmed object")           \
   X(trimmed_fill_stays, "trimmed data from a salvaged drive stay when the index returns and ends the loss")           \
   X(guessed_object_is_lost, "a rebuilt index names an object on a guess, which then counts as lost")                  \
   X(outdated_strip_is_awaited, "after a declared loss, an object waits for strips that no node can have")             \

@@ -21,6 +21,16 @@ bool began_degraded(const Question& q) {
   return first.acting.size() < q.redundancy.size() ||
          (q.periods.size() > 1 && q.created_index > q.periods[1].log_index);
 }
+
+// The node may then hold an object that was removed, and without the index nothing shows that.
+bool may_have_missed_trim(const Question& q, NodeTag node) {
+  if (SD_BUG(absent_node_undoes_trim)) return false;
+  for (std::size_t i = 0; i < q.periods.size(); ++i) {
+    const bool is_before_entry = i + 1 < q.periods.size() && q.periods[i + 1].log_index <= q.created_index;
+    if (!is_before_entry && std::ranges::count(q.periods[i].acting, node, tag_of) == 0) return true;
+  }
+  return false;
+}
 }  // namespace
 
 IndexRebuild::IndexRebuild(const Context& context, Oid index_object, std::optional<NodeId> older)
@@ -226,8 +236,9 @@ void IndexRebuild::add_unlisted(const std::optional<IndexEntry>& older, bool has
   IndexEntry entry =
       older.value_or(IndexEntry{given_up && !has_older_version ? IndexEntry::Kind::lost : IndexEntry::Kind::none});
   if (question.declared_at != 0 && (given_up || verdict.doubted) && !SD_BUG(lost_is_unwritten)) {
-    const std::vector<NodeTag> awaited =
+    std::vector<NodeTag> awaited =
         without_missing_drives(context_.state, question, awaited_for_winner(question, {})).always;
+    std::erase_if(awaited, [&](NodeTag node) { return may_have_missed_trim(question, node); });
     entry.awaited = awaited.empty() || entry.awaited != no_node ? unknown_node : awaited.front();
   }
   add(entry);

@@ -65,6 +65,7 @@ def all_steps() -> Iterator[Step]:
     yield from seeds("seeds, I/O path", f"{SIM} --io-path", 40, 300, 10000)
     yield from seeds("seeds, one store", f"{SIM} --store", 50, 300, 20000)
     yield from seeds("seeds, cluster log", f"{SIM} --cluster-log", 100, 600, 30000)
+    yield from seeds("seeds, replicas", f"{SIM} --replicas", 100, 500, 50000)
     yield from seeds("seeds, incidents", f"{SIM} --incidents", 10, 50, 5000)
     yield from seeds("seeds, client protocols", f"{SIM} --streams", 200, 1000, 100000)
 

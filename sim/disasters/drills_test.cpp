@@ -637,6 +637,31 @@ TEST(LostMajority, ANodeThatWasAwayDoesNotBringBackTrimmedObjects) {
   });
 }
 
+// Likewise with two copies, so that the index is lost whole, and has no version to compare the objects with.
+TEST(LostMajority, ANodeThatWasAwayEndsNoLossWithTrimmedObjects) {
+  expect_only_with_bug(SimBug::absent_node_undoes_trim, []() -> std::string {
+    for (MachineId away = 0; away < 3; ++away) {
+      Drill drill({.nodes = 3});
+      drill.write({0});
+      const Nodes with_index = drill.index_holders();
+      if (std::ranges::count(with_index, away) == 0) continue;
+      const MachineId dead = with_index[0] + with_index[1] - away, survivor = 3 - dead - away;
+      drill.kill({away});
+      drill.trim_and_flush();
+      drill.await_removal_of_data();
+      drill.kill({dead, survivor});
+      drill.start({survivor});
+      drill.replace_log(survivor);
+      drill.declare({dead, away});
+      drill.start({away});
+      drill.rest();
+      drill.expect_right({});  // the loss is recorded
+      if (!drill.result().empty()) return drill.result();
+    }
+    return {};
+  });
+}
+
 TEST(LostMajority, ANodeThatWasAwayDoesNotShowThatTheOthersWroteNothing) {
   expect_only_with_bug(SimBug::absent_node_vouches, [] {
     Drill drill({.copies = 3});

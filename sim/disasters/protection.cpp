@@ -76,7 +76,7 @@ bool Protection::sync(Time limit) {
   };
   const std::uint64_t before = transfers();
   const std::uint64_t first_held = first_held_cut();
-  const bool has_sent = error_of(stage_.call(client::MirrorSync{"dr"})).empty() &&
+  const bool has_sent = error_of(snapshotter_.freeze(client::MirrorSync{"dr"})).empty() &&
                         stage_.until([&] { return transfers() > before; }, limit);
   const auto& copies = stage_.sites.back().state().mirrors.by_name;
   if (first_held != 0 && first_held_cut() != 0 && !copies.empty() &&
@@ -138,7 +138,7 @@ bool Protection::back_up() {
     const cluster::Vdi* vdi = stage_.main().state().find(snapshot.name);
     return vdi && vdi->sealed ? std::optional(contents_revision(stage_.main().state(), *vdi)) : std::nullopt;
   };
-  stage_.call(client::VdiSnapshot{images_.front().name, tag});
+  snapshotter_.freeze(client::VdiSnapshot{images_.front().name, tag});
   if (!stage_.until([&] { return revision().has_value(); }, seconds(3))) return ++runs_, false;
   const std::uint64_t applied = stage_.main().state().revised_at;
   if (!save(tag)) return false;

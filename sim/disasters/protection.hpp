@@ -11,14 +11,19 @@
 
 #include "core/mirror/agent.hpp"
 #include "sim/disasters/guest.hpp"
+#include "sim/disasters/snapshotter.hpp"
 #include "sim/protection/backup_archive.hpp"
 
 namespace sd::sim::disasters {
 
 class Protection {
  public:
-  Protection(Stage& stage, Images& images, std::unique_ptr<protection::BackupArchive> archive)
-      : stage_(stage), images_(images), archive_(std::move(archive)), agents_(stage.plan.cluster.nodes) {}
+  Protection(Stage& stage, Images& images, Snapshotter& snapshotter, std::unique_ptr<protection::BackupArchive> archive)
+      : stage_(stage),
+        images_(images),
+        snapshotter_(snapshotter),
+        archive_(std::move(archive)),
+        agents_(stage.plan.cluster.nodes) {}
 
   void begin();
   // These need a paused guest. False: it did not succeed in time.
@@ -42,6 +47,7 @@ class Protection {
 
   Stage& stage_;
   Images& images_;
+  Snapshotter& snapshotter_;
   std::unique_ptr<protection::BackupArchive> archive_;
   std::vector<Process> agents_;
   std::vector<std::size_t> received_;  // for each cell, the position in its history that the secondary has reached

@@ -18,7 +18,7 @@ class Run {
  public:
   Run(std::uint64_t seed, const Words& words, const protection::MakeArchive& make_archive, TraceSink* sink)
       : stage_(seed, words, sink) {
-    if (stage_.plan.mirror) protection_.emplace(stage_, images_, make_archive());
+    if (stage_.plan.mirror) protection_.emplace(stage_, images_, snapshotter_, make_archive());
   }
 
   Report run(bool remember_hashes) {

@@ -12,10 +12,9 @@ class Snapshotter {
   void change();  // takes one, or deletes one
   // The owner of a deleted snapshot frees what it takes for unused, also while a node is away.
   void hide_entry();
+  Reply freeze(const client::SdRequest& request);  // any request that takes a snapshot of it
 
  private:
-  Reply freeze(const client::SdRequest& request);
-
   Stage& stage_;
   Images& images_;
   Hardware& hardware_;
