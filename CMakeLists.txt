@@ -221,7 +221,7 @@ sd_folder(core_node core/node O2 core_access core_admin core_api core_background
 sd_folder(core_monitor core/services/monitor O0 core_api core_base core_health core_node core_space nlohmann_json::nlohmann_json)
 
 sd_folder(sim_cluster_log sim/cluster_log O1 core_base core_cluster core_health sim)
-sd_folder(sim_disasters sim/disasters O1 core_admin core_api core_base core_compat core_health core_mirror core_node core_store sim sim_protection)
+sd_folder(sim_disasters sim/disasters O1 core_admin core_api core_base core_cluster core_compat core_health core_mirror core_node core_store sim sim_protection)
 sd_folder(sim_incidents sim/incidents O1 core_base core_health sim)
 sd_folder(sim_io_path sim/io_path O1 core_background core_base core_cluster core_ec core_gateway core_member core_peer core_recovery core_replication core_store core_volume sim)
 sd_folder(sim_protection sim/protection O1 core_api core_backup core_cluster core_compat core_health core_mirror core_nbd sim)

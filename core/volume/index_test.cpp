@@ -107,6 +107,28 @@ TEST(IndexEntries, ADropThatFailsWithoutEffectLeavesItsObject) {
   EXPECT_FALSE(disk.volume().has_trimmed());
 }
 
+// A copy stores its first part, and waits for the parent until its object has left the owner's table. Then it fails.
+TEST(IndexEntries, ACopyThatBeginsAgainRepeatsNoVersion) {
+  expect_only_bug_breaks(SimBug::repeated_copy_reuses_version, [] {
+    SparseDisk disk(layers_level, {.objects = 1});
+    disk.snapshot("base");
+    disk.follow_snapshot();
+    std::vector<Version> versions;
+    disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply&) {
+      if (request.op == peer::ObjectRequest::Op::write && request.oid == Oid::data(disk.vid(), 0))
+        versions.push_back(request.version);
+      return true;
+    };
+    EXPECT_EQ(disk.ask(IoRequest::Kind::adopt, 0, 1), std::nullopt);
+    disk.answer_first_parent_read('p');
+    for (std::uint64_t index = 1; index < 8; ++index) disk.write(index * limits::object_size);
+    EXPECT_EQ(disk.answer_parent_reads(Status::io_error), Status::io_error);
+    EXPECT_EQ(disk.ask(IoRequest::Kind::adopt, 0, 1), std::nullopt);
+    disk.answer_first_parent_read('p');
+    return versions.size() == 6 && versions.front() < versions.back();
+  });
+}
+
 enum class Change { first_write, first_trim, trim_after_write, trim_before_unseen_seal };
 
 // A change of a shared piece fails for lack of space, and the entry becomes a snapshot. Returns whether the entry is

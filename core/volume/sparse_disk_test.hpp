@@ -60,10 +60,17 @@ class SparseDisk {
     apply(cluster::NoteLoss{entry, ranges});
   }
   // Gives zeros to the reads that wait for the parent, and returns the status of a request that ends then.
-  std::optional<Status> answer_parent_reads() {
+  std::optional<Status> answer_parent_reads(Status status = Status::ok) {
     for (const AncestorRequest& asked : std::exchange(parent_reads_, {}))
-      volume_->on_ancestor(now_, asked.id, Status::ok, {pool_.zeros(asked.request.length)}, out_);
+      volume_->on_ancestor(now_, asked.id, status, {pool_.zeros(asked.request.length)}, out_);
     return take_reply();
+  }
+  void answer_first_parent_read(char contents) {
+    const AncestorRequest asked = std::move(parent_reads_.at(0));
+    parent_reads_.erase(parent_reads_.begin());
+    const Slice data = pool_.copy_of(std::string(asked.request.length, contents));
+    volume_->on_ancestor(now_, asked.id, Status::ok, {data}, out_);
+    answer_all();
   }
   Vid vid() const { return vid_; }
   const cluster::State& state() const { return state_; }
