@@ -22,12 +22,15 @@ bool began_degraded(const Question& q) {
          (q.periods.size() > 1 && q.created_index > q.periods[1].log_index);
 }
 
-// The node may then hold an object that was removed, and without the index nothing shows that.
+// The node has returned from an absence. It may hold an object that was removed meanwhile, and without the index
+// nothing shows that.
 bool may_have_missed_trim(const Question& q, NodeTag node) {
-  if (SD_BUG(absent_node_undoes_trim)) return false;
+  bool was_away = false;
   for (std::size_t i = 0; i < q.periods.size(); ++i) {
     const bool is_before_entry = i + 1 < q.periods.size() && q.periods[i + 1].log_index <= q.created_index;
-    if (!is_before_entry && std::ranges::count(q.periods[i].acting, node, tag_of) == 0) return true;
+    const bool is_replica = std::ranges::count(q.periods[i].acting, node, tag_of) > 0;
+    if (is_replica && was_away) return !SD_BUG(absent_node_undoes_trim);
+    was_away = was_away || (!is_replica && !is_before_entry);
   }
   return false;
 }

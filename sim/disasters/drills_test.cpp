@@ -208,6 +208,22 @@ TEST(LostIndex, OneThatWasNeverWrittenHidesNothingOnceItsNodesReturn) {
   }
 }
 
+// The index and some objects were only on one node. With its return nothing is left in doubt.
+TEST(LostIndex, ItsNodeEndsTheWholeLoss) {
+  Drill drill({.gateways = 2, .copies = 1});
+  drill.write({0});
+  const Nodes lost = drill.index_holders();
+  drill.kill(lost);
+  drill.declare(lost);
+  drill.rest();
+  EXPECT_TRUE(drill.has_record());
+  drill.start(lost);
+  drill.rest();
+  drill.expect_right({0});
+  EXPECT_FALSE(drill.has_record());
+  EXPECT_EQ(drill.result(), "");
+}
+
 // The survivor alone is too few for a write, so the first writes of the lost entries are in flight when a node returns.
 TEST(LostIndex, AFirstWriteThatWaitsDestroysNoStripThatReturns) {
   expect_only_with_bug(SimBug::first_write_meets_return, [] {
