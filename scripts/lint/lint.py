@@ -28,8 +28,8 @@ HERE = Path(__file__).resolve().parent
 FOLDERS = (".ci", "apps", "core", "fuzz", "proptests", "runtime", "scripts", "sim")
 TIDY_CONFIG = HERE / "clang-tidy.yaml"
 BASELINE = HERE / "baseline"
-SETTINGS = {Path(name) for name in (".clang-format", "scripts/lint/clang-tidy.yaml", "scripts/lint/perlcritic.ini",
-                                    "scripts/lint/exempt.txt")}
+EXEMPT = HERE / "exempt.txt"
+SETTINGS = {Path(name) for name in (".clang-format", "scripts/lint/clang-tidy.yaml", "scripts/lint/perlcritic.ini")}
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "sheepdog-lint"
 CACHE_ENTRIES = 2000
 # Only Debian's Node.js finds Debian's modules without NODE_PATH. Its ESLint 6 cannot parse `?.` or `??`.
@@ -64,19 +64,22 @@ def all_files() -> list[Path]:
 
 
 def changed_files() -> set[Path]:
-    """Returns the files that differ from the baseline, or all if that cannot be trusted."""
+    """Returns the files that have changed or lost their exemption since the baseline, or all if that is unknown."""
     if BASELINE.exists() and Path(".git").exists():
-        differing = run("git", "diff", "-z", "--name-only", "--no-renames", BASELINE.read_text().strip(), "--")
+        baseline = BASELINE.read_text().strip()
+        differing = run("git", "diff", "-z", "--name-only", "--no-renames", baseline, "--")
         untracked = run("git", "ls-files", "-z", "--others", "--exclude-standard")
         changed = {Path(name) for name in (differing.stdout + untracked.stdout).split("\0") if name}
         if differing.returncode == untracked.returncode == 0 and not changed & SETTINGS:
-            return changed
+            earlier = run("git", "show", f"{baseline}:scripts/lint/exempt.txt").stdout.splitlines()
+            ended = {Path(line).name for line in set(earlier) - set(EXEMPT.read_text().splitlines())}
+            return changed | {path for path in all_files() if path.name in ended}
     return set(all_files())
 
 
 def new_files() -> dict[str, list[Path]]:
     """Returns the files to lint, by language."""
-    exempt = {Path(line) for line in (HERE / "exempt.txt").read_text().splitlines() if not line.startswith("#")}
+    exempt = {Path(line) for line in EXEMPT.read_text().splitlines() if not line.startswith("#")}
     moved = {path.name for path in exempt if not path.exists()}
     files = defaultdict(list)
     for path in all_files():

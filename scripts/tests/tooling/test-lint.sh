@@ -48,12 +48,17 @@ phase "The baseline"
 commit() { git add -A && git -c user.name=test -c user.email=test@localhost commit -qm "$1"; }
 rm -r core scripts/loose.t scripts/*.py
 printf 'build\ncache\n' >.gitignore
+cp scripts/postinst scripts/prerm && echo scripts/prerm >>scripts/lint/exempt.txt
 git init -q && commit "with a mistake" && git rev-parse HEAD >scripts/lint/baseline
 printf '#!/bin/sh\ntrue\n' >scripts/good.sh
 check_exit 0 '^1 passed, 0 failed' "unchanged files are skipped" $lint shellcheck
 check_exit 1 SC2086 "but not with --all" $lint --all shellcheck
-echo '#' >>scripts/lint/exempt.txt
+echo '#' >>scripts/lint/perlcritic.ini
 check_exit 1 SC2086 "nor after a change of the settings" $lint shellcheck
+git checkout -q scripts/lint/perlcritic.ini
+sed -i '$d' scripts/lint/exempt.txt
+check_exit 1 '^FAIL  shellcheck scripts/prerm' "a file that loses its exemption is linted" $lint shellcheck
+check_exit 1 '^1 passed, 1 failed' "and no other unchanged one" $lint shellcheck
 git checkout -q scripts/lint/exempt.txt
 echo true >>scripts/postinst
 check_exit 2 uncommitted "a modified tree is not recorded" $lint --record
