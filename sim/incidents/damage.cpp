@@ -82,18 +82,26 @@ void parity(Stage& s) {
   s.expect(s.check_disk(0, owner).misfits == 0, "a check leaves a block that differs", Violation::Class::safety);
 }
 
-// The end of a member's cluster log is gone. It may have voted there, so it must not be admitted.
+// The end of a member's cluster log is gone, or all that it has stored since before its last start. It may have voted
+// meanwhile, so it must not be admitted.
 void short_log(Stage& s) {
   const std::uint32_t leader = s.leader(), victim = s.all_but({leader}).front();
+  std::shared_ptr<const SimDisk::Image> old;
+  if (s.one_in(2)) {
+    s.cut_power({victim});
+    old = s.disk(victim).image();
+    s.restore();
+  }
   s.machine(leader).order(cluster::SetGrace{s.state(leader).grace_ms + 1});
   s.run(milliseconds(300));
-  s.kill({victim});
+  s.cut_power({victim});
   s.await([&] { return !s.member(victim).up; }, 3 * s.lease_end(), "a dead node stays");
+  if (old) s.disk(victim).restore(*old, s.one_in(2));
   for (const FileId file : s.disk(victim).files())
-    if (file.kind == FileKind::raft) s.disk(victim).lose_last_frame(file, s.one_in(2));
+    if (!old && file.kind == FileKind::raft) s.disk(victim).lose_last_frame(file, s.one_in(2));
   s.start({victim});
   s.expect(!s.until([&] { return s.member(victim).up; }, seconds(3)),
-           "a node is admitted although its log has lost what it acknowledged", Violation::Class::safety);
+           "a node is admitted although it has lost what it acknowledged", Violation::Class::safety);
   s.expect_service({leader}, seconds(5));
 }
 

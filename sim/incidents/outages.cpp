@@ -83,6 +83,7 @@ void scrub(Stage& s) {
   s.until([&] { return s.status(victim).open; });
   s.disk(victim).config.read_min = s.disk(victim).config.read_max = milliseconds(100);
   s.until([&] { return s.status(victim).recovery.scrubbed_objects >= 3; }, seconds(10));
+  s.expect(s.status(victim).recovery.scrubbed_objects > 0 || !s.holds(victim, 0), "no scrub begins");
   const std::uint64_t before = s.status(victim).recovery.scrub_left;
   if (before < 2) return;
   s.stop({victim});

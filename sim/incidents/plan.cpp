@@ -28,7 +28,7 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 28},
                           Row{"journal", &Plan::journal, 15},
                           Row{"image", &Plan::image, 12},
                           Row{"parity", &Plan::parity, 25},
-                          Row{"short_log", &Plan::short_log, 15}};
+                          Row{"short_log", &Plan::short_log, 25}};
 constexpr Switches<Plan> switches{rows};
 
 std::string check_words(const Words& words) { return switches.check(words); }

@@ -88,7 +88,7 @@ void Stage::write_everything() {
     const auto objects = static_cast<std::uint32_t>(shape.objects);
     // The first attempt may use a connection to an earlier process.
     const auto succeeds = [&] { return write_all(node, objects, vdi) && flush(node, vdi) == Answer::ok; };
-    expect(succeeds() || succeeds(), "a healthy cluster refuses writes");
+    if (!succeeds()) expect(succeeds(), "a healthy cluster refuses writes");
   }
 }
 

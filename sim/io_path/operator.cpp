@@ -53,7 +53,8 @@ void Operator::soon(Action action) {
 
 void Operator::step() {
   if (context_.calm) return due_.clear();
-  if (left_ > 0 && steps_ > 0 && --steps_ == 0) {
+  const bool counts_down = left_ > 0 && steps_ > 0;
+  if (counts_down && --steps_ == 0) {
     --left_;
     due_.push_back(context_.pick(actions_));
   }
