@@ -218,6 +218,7 @@
   X(survivors_are_dropped, "after a lost majority, the nodes that survived are given up too")                         \
   X(old_log_is_current, "a forced recovery assumes that the lost majority did not serve after the kept log ends")     \
   X(newer_log_rejoins, "a node rejoins after a forced recovery although its log is newer than the one that was kept") \
+  X(rejoin_asks_only_seeds, "a node that rejoins after a forced recovery looks for the leader only among its seeds")  \
   X(keep_older_double, "of an object on two disks of a node the older one stays")                                     \
   X(lost_is_unwritten, "an object whose every copy was given up reads as zeros, as if it had never been written")     \
   X(deny_lost_disk, "a node that lost a disk says that it never had what was there")                                  \

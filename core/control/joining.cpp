@@ -91,9 +91,11 @@ void Joining::ask_around(const peer::JoinRequest& request) {
       others.push_back(*address);
   };
   for (const auto& [node, member] : context_.state.members) add(node);
-  // After a rebuild at new addresses, the founder may know this node only as a seed.
+  // After a forced recovery or a rebuild, the log does not name the leader, and a relayed request admits no member.
+  const bool is_left_out = !config.voters.empty() && !config.contains(self) && !SD_BUG(rejoin_asks_only_seeds);
   for (const auto& [node, heard] : context_.book.heard())
-    if ((config.contains(node) || context_.awaits_write_off()) && !context_.state.member(node)) add(node);
+    if ((config.contains(node) || is_left_out || context_.awaits_write_off()) && !context_.state.member(node))
+      add(node);
   for (std::size_t i = 0; i < std::min(others.size(), at_once); ++i)
     context_.outbox.by_address.emplace_back(others[next_++ % others.size()], request);
 }

@@ -127,6 +127,25 @@ TEST(ForcedRecovery, ALostVoterRejoinsIfItReturns) {
   EXPECT_EQ(cluster.s.settle(), "");
 }
 
+// It hears of the new log from its only seed, which is not the leader.
+std::string rejoin_through_a_follower() {
+  LostMajority cluster({.nodes = 4, .objects = LostMajority::objects});
+  Scenario& s = cluster.s;
+  cluster.force();
+  if (!s.until([&] { return s.serving() == 2; })) return "the survivors do not serve";
+  const std::uint32_t back = cluster.lost[0], follower = cluster.left[cluster.left[0] == cluster.founder];
+  s.machine(back).renumber(NodeMachine::address_of(back), {NodeMachine::address_of(follower)});
+  s.partition({back}, {cluster.founder});
+  s.start({back});
+  if (!s.until([&] { return s.status(back).group == s.status(follower).group; })) return "it keeps its old log";
+  s.heal_network();
+  return s.until([&] { return s.serving() == 3; }) ? s.settle() : "it stays out";
+}
+
+TEST(ForcedRecovery, ALostVoterRejoinsThroughAFollower) {
+  expect_only_with_bug(SimBug::rejoin_asks_only_seeds, rejoin_through_a_follower);
+}
+
 // The operator has forced a node that was only cut off, and the majority has created a VDI meanwhile.
 std::string meet_a_newer_log() {
   Scenario s({});
