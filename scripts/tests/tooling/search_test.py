@@ -27,7 +27,8 @@ def test_a_failure_that_the_search_finds_replays(simulator):
 @pytest.mark.parametrize("simulator", ["cluster", "io-path", "protection", "disasters", "store", "cluster-log",
                                        "incidents", "replicas"])
 def test_a_branch_is_saved_with_its_run(simulator):
-    Path("branch.txt").write_text(f"simulator {simulator}\nseed 1\nbranches 200:7,300:8\n")
+    long_enough = "short_life=0\n" if simulator == "store" else ""
+    Path("branch.txt").write_text(f"simulator {simulator}\nseed 1\nbranches 200:7,300:8\n{long_enough}")
     assert run("sheepsim --replay branch.txt --keep --out kept.txt")[0] == 0
     assert items(Path("kept.txt"))["branches"] == "200:7,300:8"
     assert SAME in run("sheepsim --replay kept.txt")[1]
