@@ -17,6 +17,7 @@ namespace drills_test {
 using Nodes = std::vector<MachineId>;
 
 constexpr std::uint32_t footprint_step = limits::block_size / limits::index_entry_size;  // a page of the index
+constexpr std::uint64_t petabyte = std::uint64_t{1} << 50;
 
 struct Layout {
   std::uint32_t nodes = 5, gateways = 0, copies = 2, data_strips = 1, objects = 24, drives = 1;
