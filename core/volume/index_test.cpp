@@ -73,19 +73,23 @@ TEST(IndexEntries, OneWhoseRetryIsInFlightIsPendingCleanup) {
   expect_only_bug_breaks(SimBug::retried_entry_is_done, [] { return has_cleanup_after_a_failed_entry(seconds(3)); });
 }
 
+void write_and_fail_to_drop(SparseDisk& disk, IoRequest::Kind kind) {
+  disk.relabel("a", limits::object_size);
+  disk.write(0);
+  disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+    if (request.op == peer::ObjectRequest::Op::write) reply.status = Status::no_space;
+    return true;
+  };
+  EXPECT_EQ(disk.ask(kind, 0, 1), Status::no_space);
+  disk.before_reply = nullptr;
+}
+
 // One replica refuses the entry, and peering adopts it from the others.
 TEST(IndexEntries, ADropThatFailsButTakesEffectRemovesItsObject) {
   for (const IoRequest::Kind kind : {IoRequest::Kind::drop, IoRequest::Kind::lose})
     expect_only_bug_breaks(SimBug::failed_drop_leaves_object, [&] {
       SparseDisk disk(lost_entries_level);
-      disk.relabel("a", limits::object_size);
-      disk.write(0);
-      disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
-        if (request.op == peer::ObjectRequest::Op::write) reply.status = Status::no_space;
-        return true;
-      };
-      EXPECT_EQ(disk.ask(kind, 0, 1), Status::no_space);
-      disk.before_reply = nullptr;
+      write_and_fail_to_drop(disk, kind);
       disk.set_entry(0, kind == IoRequest::Kind::lose ? ObjectMap::lost_of(disk.vid()) : ObjectMap::Object{});
       disk.run(seconds(3));
       return !disk.stores(0) && !disk.volume().has_trimmed();
@@ -94,14 +98,7 @@ TEST(IndexEntries, ADropThatFailsButTakesEffectRemovesItsObject) {
 
 TEST(IndexEntries, ADropThatFailsWithoutEffectLeavesItsObject) {
   SparseDisk disk(lost_entries_level);
-  disk.relabel("a", limits::object_size);
-  disk.write(0);
-  disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
-    if (request.op == peer::ObjectRequest::Op::write) reply.status = Status::no_space;
-    return true;
-  };
-  EXPECT_EQ(disk.ask(IoRequest::Kind::drop, 0, 1), Status::no_space);
-  disk.before_reply = nullptr;
+  write_and_fail_to_drop(disk, IoRequest::Kind::drop);
   disk.run(seconds(3));
   EXPECT_TRUE(disk.stores(0));
   EXPECT_FALSE(disk.volume().has_trimmed());
