@@ -58,8 +58,14 @@ bool Index::on_page(std::uint32_t page, Status status, const Payload& block) {
   const auto is_foreign = [&](const ObjectMap::Object& entry) {
     return entry.owner != 0 && entry.owner != context_.vid && !SD_BUG(accept_foreign_entry);
   };
-  if (status != Status::ok || std::ranges::any_of(entries, is_foreign)) {
-    page_failed(page, status == Status::ok ? Status::damaged : status);
+  if (status == Status::ok && std::ranges::any_of(entries, is_foreign)) {
+    // Not `damaged`: a conversion would give up the page's objects, although they are intact.
+    status = Status::io_error;
+    context_.note_unreadable(
+        Oid::index_object(context_.vid, ObjectMap::place_of_entry(page * ObjectMap::page_entries).index_object));
+  }
+  if (status != Status::ok) {
+    page_failed(page, status);
     return false;
   }
   if (ancestors_.ask_owners(page))

@@ -7,11 +7,11 @@ namespace sd::index_test {
 
 using sparse_disk_test::SparseDisk;
 
-TEST(IndexEntries, OneThatNamesAnotherVdiIsDamage) {
+TEST(IndexEntries, OneThatNamesAnotherVdiFailsButLosesNothing) {
   expect_only_bug_breaks(SimBug::accept_foreign_entry, [] {
     SparseDisk disk;
     disk.set_entry(0, {disk.vid() + 1});
-    return disk.ask(IoRequest::Kind::map, 0, 1) == Status::damaged;
+    return disk.ask(IoRequest::Kind::map, 0, 1) == Status::io_error;
   });
 }
 
