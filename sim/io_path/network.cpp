@@ -42,6 +42,9 @@ void Network::send(Packet&& packet, const std::string& kind, const std::function
   const Snags::Verdict snag = snags_.judge(packet, kind);
   if (snag.begins) context_.trace("net", [&] { return "snag: " + describe(packet); });
   if (snag.begins) on_snag(packet);
+  // A write that has overtaken another is refused, and must be resent like a lost one.
+  if (const auto* reply = std::get_if<peer::ObjectReply>(&packet.message); reply && reply->status == Status::behind)
+    last_loss_ = context_.now;
   if (context_.plan.repeats && !context_.calm) stray(packet);
   if (snag.not_before == never) {
     lose(packet);

@@ -29,7 +29,7 @@ void ReplicaChecker::on_arrived(const Host& at, const Arrival& arrival) {
   if (!may_lower_version(arrival.request)) return;
   Copy& copy = copies_[at.id][arrival.request.oid];
   copy = {{}, {}, 0, arrivals_, copy.replacing + 1};
-  // A second exclusion in one generation has nothing to write.
+  // After a failed pull or another exclusion in this generation, the marker is there already.
   if (arrival.request.op == ObjectOp::exclude &&
       exclusions_.emplace(at.id, arrival.request.oid, arrival.request.generation).second)
     copy.began_at = at.member.journal_ends();
@@ -40,6 +40,7 @@ void ReplicaChecker::on_replied(const Host& at, const Arrival& arrival, const pe
   Copy& copy = copies_[at.id][request.oid];
   if (may_lower_version(request) && copy.replacing > 0) --copy.replacing;
   if (request.op == ObjectOp::pull) pulls_[at.id].erase(request.oid);
+  if (request.op == ObjectOp::pull && reply.incomplete) exclusions_.emplace(at.id, request.oid, request.generation);
   const auto began_at = arrival.number == copy.voided ? std::exchange(copy.began_at, {}) : StoredMember::JournalEnds{};
   if (reply.status != Status::ok) return;
   if (!began_at.empty() && !lack_drives_.contains(at.id) && !at.member.has_synced_past(began_at))

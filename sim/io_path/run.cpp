@@ -209,6 +209,7 @@ class Run {
     context_.copies_may_differ = true;
     cluster_.lies.falsify_next_write();
     guests_.write_first_block();
+    if (!finish()) return;
     context_.after(seconds(2), [] {});  // until its strips are committed, because a check skips chunks without data
     if (!finish()) return;
     guests_.send_to_each_vdi(Kind::check);

@@ -103,7 +103,9 @@ class CrashRun {
     for (std::uint32_t i = 0; i < cold_sizes_.size(); ++i)
       bench_.store->write(bench_.now, ++bench_.ticket, cold_oid(i), {1, 1}, {}, 0, {}, bench_.fx);
     if (many) bench_.wait(bench_.ticket);
-    const std::uint64_t left = random_.below(80) * block;
+    // Only a run that expects a full store may leave less than the other objects can take.
+    const std::uint64_t needed = hazard_ == Hazard::full || !on_extents() ? 0 : object_count * 3 * limits::chunk_size;
+    const std::uint64_t left = needed + random_.below(80) * block;
     const std::uint64_t count = hazard_ == Hazard::full ? UINT64_MAX : cold_sizes_.size() + random_.below(12);
     for (auto i = static_cast<std::uint32_t>(cold_sizes_.size()); i < count && bench_.store->stats().free_bytes > left;
          ++i) {
