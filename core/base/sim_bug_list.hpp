@@ -189,6 +189,9 @@
   X(remains_replace_remains, "after a second loss, the newer remains replace those that can fill the first")          \
   X(trust_taken_back_drive, "a drive that was taken back counts as current before its copies are compared")           \
   X(trimmed_copy_fills, "a node that missed a trim brings the object back, and that ends the loss")                   \
+  X(await_unknown_node, "an object that never existed stays lost although all nodes are back")                        \
+  X(index_returns_to_holes, "an index that returns before its object hides the snapshot's blocks")                    \
+  X(returned_trim_is_ignored, "a trim that only an older copy of the index knows stays undone")                       \
   X(absent_node_undoes_trim, "a node that missed a trim ends the loss of an index with the trimmed object")           \
   X(trimmed_fill_stays, "trimmed data from a salvaged drive stay when the index returns and ends the loss")           \
   X(guessed_object_is_lost, "a rebuilt index names an object on a guess, which then counts as lost")                  \
@@ -232,6 +235,7 @@
   X(direct_write_during_move, "a drive's shard writes to an object that shard 0 is moving or copying")                \
   X(cache_outlives_owner, "an owner's cache keeps what it held when somebody else had the disk in between")           \
   X(sweep_skips_changed, "a sweep takes an object for whole that was written since the last one")                     \
+  X(sweep_for_dropped_object, "an owner sweeps again and again for an object that its index no longer names")         \
   X(write_frozen, "a write that comes late is carried out on the snapshot instead of the disk")                       \
   X(collect_copies, "a member takes the copy of an ancestor's object for an orphan while it is being made")           \
   X(take_fenced_writes, "an owner carries out what a client wrote that has lost the disk since")                      \
@@ -274,6 +278,7 @@
   X(differences_as_chunk, "a rebuild takes a repeated answer about what has changed for its first chunk")             \
   X(keep_pending_room, "a write that some members have no room for keeps its room at the others for ever")            \
   X(left_pending_untold, "a member keeps to itself that writes of an earlier generation take its room")               \
+  X(misplaced_strip_keeps_room, "the pending writes of a misplaced strip keep their room")                            \
   X(scan_ignores_versions, "the recovery scan skips an object whose replicas differ in version")                      \
   X(scan_rewrites, "the recovery scan peers, and so rewrites, objects whose replicas are equal")                      \
   X(scan_skips_index, "the recovery scan does not compare index objects")                                             \
@@ -402,6 +407,7 @@
   X(survey_without_coverage, "a range is clean although all replicas of an object may be away")                       \
   X(clean_what_is_left, "a range is clean although its scan has left objects out")                                    \
   X(recover_in_any_order, "objects with the fewest copies wait for the others")                                       \
+  X(keep_scan_order, "ranges keep their turn although a node outside the ring has failed")                            \
   X(old_ranges_starve, "a range with a long history waits for ever behind more urgent ones")                          \
   X(losses_add_up, "peering waits for replicas whose data a later epoch has taken over")                              \
   X(keep_moved_objects, "an object stays peered when the ring gives it other replicas")                               \

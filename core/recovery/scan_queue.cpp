@@ -1,6 +1,7 @@
 #include "core/recovery/scan_queue.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
@@ -17,22 +18,43 @@ constexpr unsigned scan_pause_doublings = 4;
 }  // namespace
 
 void ScanQueue::add(const Part& part) {
+  follow_members();
   const auto history = placement_.history(state_, part.range);
   Task task{.period = history.front().record.log_index, .part = part, .most_spare = peer::not_degraded};
   const cluster::Vdi* vdi = state_.find(part.vid);
   if (vdi) task.part.copies = part.copies / vdi->copies + 1;
   SD_SOMETIMES(history.size() > limits_.periods, range_overdue);
-  if (vdi && (history.size() <= limits_.periods || SD_BUG(old_ranges_starve))) {
-    const Redundancy redundancy = vdi->redundancy(Oid::data(vdi->vid, 0));
-    const auto [at, is_new] =
-        fewest_.try_emplace({task.period, static_cast<std::uint16_t>(redundancy.data << 8 | redundancy.parity)});
-    if (is_new) at->second = cluster::fewest_intact(state_, history, redundancy);
-    const auto spare = static_cast<peer::Spare>(at->second - std::min<std::size_t>(at->second, redundancy.data));
-    task.turn = task.most_spare =
-        at->second == redundancy.size() || SD_BUG(recover_in_any_order) ? peer::not_degraded : spare;
-  }
+  if (vdi && (history.size() <= limits_.periods || SD_BUG(old_ranges_starve)))
+    task.turn = task.most_spare = task.least_spare = least_spare(*vdi, part.range);
   count(task, true);
   enqueue(task);
+}
+
+peer::Spare ScanQueue::least_spare(const cluster::Vdi& vdi, ObjectRange range) {
+  const auto history = placement_.history(state_, range);
+  const Redundancy redundancy = vdi.redundancy(Oid::data(vdi.vid, 0));
+  const auto [at, is_new] = fewest_.try_emplace(
+      {history.front().record.log_index, static_cast<std::uint16_t>(redundancy.data << 8 | redundancy.parity)});
+  if (is_new) at->second = cluster::fewest_intact(state_, history, redundancy);
+  if (at->second == redundancy.size() || SD_BUG(recover_in_any_order)) return peer::not_degraded;
+  return static_cast<peer::Spare>(at->second - std::min<std::size_t>(at->second, redundancy.data));
+}
+
+// A node that is being drained fails without a new period, although it holds copies of the ranges that wait.
+void ScanQueue::follow_members() {
+  if (std::exchange(epoch_, state_.epoch()) == state_.epoch() || SD_BUG(keep_scan_order)) return;
+  fewest_.clear();
+  for (auto& [node, queue] : queues_)
+    for (Task task : std::exchange(queue, {})) {
+      const cluster::Vdi* vdi = task.failures == 0 && task.least_spare > 0 ? vdi_of(task) : nullptr;
+      if (const peer::Spare spare = vdi ? least_spare(*vdi, task.part.range) : task.least_spare;
+          spare < task.least_spare) {
+        count(task, false);
+        task.turn = task.most_spare = task.least_spare = spare;
+        count(task, true);
+      }
+      queue.insert(task);
+    }
 }
 
 void ScanQueue::count(const Task& task, bool add) {
@@ -94,6 +116,7 @@ void ScanQueue::start_some(std::vector<ObjectRange>& clean) {
 }
 
 void ScanQueue::advance(Time now, std::vector<ObjectRange>& clean, Effects& out) {
+  follow_members();
   if (!aside_.empty() && now >= std::max(aside_.begin()->first, next_retry_)) {
     next_retry_ = now + between_scan_retries;
     enqueue(aside_.extract(aside_.begin()).mapped());

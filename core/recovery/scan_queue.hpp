@@ -37,7 +37,8 @@ class ScanQueue {
     std::uint64_t period = 0;  // in which it was last clean; older goes first
     Part part;                 // its copies are counted as objects
     peer::Spare most_spare = 0;
-    unsigned failures = 0;  // not 0: it stands aside
+    peer::Spare least_spare = 0;  // of any object, going by the history
+    unsigned failures = 0;        // not 0: it stands aside
     // It stays urgent for longer than peering waits for absent nodes.
     auto key() const { return std::tuple(failures > 12, turn, period, part.range.begin); }
     friend bool operator<(const Task& a, const Task& b) { return a.key() < b.key(); }
@@ -49,6 +50,8 @@ class ScanQueue {
     std::uint64_t found = 0;
   };
 
+  peer::Spare least_spare(const cluster::Vdi& vdi, ObjectRange range);
+  void follow_members();
   void enqueue(const Task& task);
   void count(const Task& task, bool add);
   NodeId node_for(const cluster::Vdi& vdi) const;
@@ -64,6 +67,7 @@ class ScanQueue {
   std::multimap<Time, Task> aside_;           // by the time of their next attempt
   std::map<peer::Spare, std::size_t> turns_;  // tasks in the first two that do not stand aside
   std::map<std::pair<std::uint64_t, std::uint16_t>, std::size_t> fewest_;  // by period and redundancy: fewest_intact
+  Epoch epoch_ = 0;                                                        // of fewest_
   Time next_retry_ = 0;
   Work work_;
 };

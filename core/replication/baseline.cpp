@@ -16,7 +16,20 @@ Baseline::Page& Baseline::page_of(std::uint32_t index) {
   return pages_[index / page_objects];
 }
 
-void Baseline::on_change(std::uint32_t index) { page_of(index).changed.set(index % page_objects); }
+void Baseline::on_change(std::uint32_t index) {
+  page_of(index).changed.set(index % page_objects);
+  ++changes_;
+}
+
+void Baseline::on_sweep_begun() {
+  overflowed_ = false;
+  changes_before_sweep_ = changes_;
+}
+
+// An object that the index no longer names stays changed, because no sweep visits it.
+bool Baseline::has_changes() const {
+  return overflowed_ || (!pages_.empty() && (changes_ != changes_swept_ || SD_BUG(sweep_for_dropped_object)));
+}
 
 void Baseline::on_seen_to(std::uint32_t index) {
   Page& page = page_of(index);
@@ -27,6 +40,7 @@ void Baseline::on_seen_to(std::uint32_t index) {
 void Baseline::on_sweep_ended(std::optional<Ring> ring) {
   if (std::exchange(overflowed_, false)) ring.reset();
   ring_ = std::move(ring);
+  changes_swept_ = changes_before_sweep_;
   std::erase_if(pages_, [&](const auto& each) { return !ring_ || each.second.changed.none(); });
   for (auto& [number, page] : pages_) page.seen_to.reset();
 }

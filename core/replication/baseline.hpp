@@ -23,11 +23,11 @@ class Baseline {
   // Objects are named by their index in the disk.
   void on_change(std::uint32_t index);
   void on_seen_to(std::uint32_t index);
-  void on_sweep_begun() { overflowed_ = false; }
+  void on_sweep_begun();
   // That sweep has been flushed, and all members of `ring` were up. Nothing: the next one is to look at everything.
   void on_sweep_ended(std::optional<Ring> ring);
 
-  bool has_changes() const { return !pages_.empty() || overflowed_; }
+  bool has_changes() const;  // that another sweep would make whole
   // Each of `members` had its copy or strip, one of `copies`, and nothing has happened to the object since.
   bool is_whole(Oid oid, std::size_t copies, const ActingSet& members) const;
 
@@ -42,6 +42,7 @@ class Baseline {
   std::optional<Ring> ring_;
   std::map<std::uint32_t, Page> pages_;
   bool overflowed_ = false;
+  std::uint64_t changes_ = 0, changes_before_sweep_ = 0, changes_swept_ = 0;
 };
 
 }  // namespace sd::replication

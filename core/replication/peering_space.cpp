@@ -124,8 +124,13 @@ void Peering::find_surplus() {
   for (const Answer& answer : answers_)
     if (contains(object_.acting, answer.from) && answer.reply.lossy && answer.reply.newest() == winner_) return;
   for (const Answer& answer : answers_) {
-    if (contains(object_.acting, answer.from) || !answer.reply.exists || answer.reply.blind_through != 0) continue;
-    if (answer.reply.needs_room)
+    // Nothing else would free the room of a misplaced strip's pending writes, and that room is small.
+    const bool has_pending =
+        !answer.reply.pending.empty() && !contains(holders_, answer.from) && !SD_BUG(misplaced_strip_keeps_room);
+    if (contains(object_.acting, answer.from) || !(answer.reply.exists || has_pending) ||
+        answer.reply.blind_through != 0)
+      continue;
+    if (answer.reply.needs_room || has_pending)
       surplus_.emplace_back(answer.from, answer.reply.newest());
     else
       leaves_surplus_ = true;
