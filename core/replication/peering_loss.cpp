@@ -43,7 +43,8 @@ void Peering::doubt_winner(const Question& asked) {
     if (const Blocks written = all & ~note_.fillable; written.any() && !SD_BUG(first_loss_fills_second))
       note_.rewritten = {winner_, note_.rewritten.blocks | written};
   } else {
-    note_.base = winner_;
+    // A copy of an index from before its first loss may still know of a trim.
+    if (note_.fillable.none()) note_.base = winner_;
     note_.rewritten = note_.fillable.any() ? LossNote::Newer{winner_, all} : LossNote::Newer{};
     note_.filled = {};
   }

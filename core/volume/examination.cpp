@@ -2,23 +2,46 @@
 
 #include <algorithm>
 #include <cstring>
+#include <ranges>
 #include <utility>
 
+#include "core/base/random.hpp"
+#include "core/base/sim_bug.hpp"
 #include "core/replication/notes.hpp"
 #include "core/volume/layer.hpp"
 
 namespace sd::volume_detail {
 
+namespace examinations {
+// Its part in LossNote::filled_from.
+std::uint64_t hash_of(const std::optional<SalvagedBlock>& trim) {
+  return trim ? Random(trim->version.generation + (trim->certain ? 1 : 0)).next() : 0;
+}
+
+bool is_back(const cluster::State& state, const cluster::Member& member, std::uint64_t since) {
+  const auto lost = state.storage_lost_at.find(member.id);
+  return member.up && !state.storage_losses.contains(member.id) &&
+         (lost == state.storage_lost_at.end() || lost->second < since);
+}
+
+// After two losses, or one of the log, nothing may say which replicas to await.
+bool are_all_back(const replication::Context& context) {
+  const cluster::State& state = context.state;
+  return state.former_members.empty() && !SD_BUG(await_unknown_node) &&
+         std::ranges::all_of(std::views::values(state.members), [&](const cluster::Member& member) {
+           return member.vnodes == 0 || is_back(state, member, state.find(context.vid)->created_index);
+         });
+}
+}  // namespace examinations
+
 bool is_awaited_back(const replication::Context& context, const LossNote& note) {
   if (note.fillable.none() || note.base != Version{}) return false;
-  const cluster::State& state = context.state;
-  const std::uint64_t since = std::max(note.awaited.last_period, state.find(context.vid)->created_index);
-  return std::ranges::any_of(state.members, [&](const auto& each) {
-    const NodeId id = each.first;
-    const auto lost = state.storage_lost_at.find(id);
-    return each.second.up && std::ranges::count(note.awaited.always, tag_of(id)) > 0 &&
-           !state.storage_losses.contains(id) && (lost == state.storage_lost_at.end() || lost->second < since);
-  });
+  const std::uint64_t since = std::max(note.awaited.last_period, context.state.find(context.vid)->created_index);
+  return examinations::are_all_back(context) ||
+         std::ranges::any_of(std::views::values(context.state.members), [&](const cluster::Member& member) {
+           return std::ranges::count(note.awaited.always, tag_of(member.id)) > 0 &&
+                  examinations::is_back(context.state, member, since);
+         });
 }
 
 Examination::Examination(const AuditParts& parts, std::uint64_t serial, Task task)
@@ -151,8 +174,21 @@ bool Examination::resolve_entry(const IndexEntry& entry) {
     admit(replication::Op::Kind::create, Step::changing);
     return true;
   }
+  if (entry.kind == IndexEntry::Kind::lost && entry.awaited != no_node && task_.may_fill &&
+      examinations::are_all_back(parts_.context))
+    return amend({IndexEntry::Kind::none, 0, true, entry.awaited});
   if (!task_.acknowledges || (!entry.doubted && entry.kind != IndexEntry::Kind::lost)) return false;
   return amend({entry.kind == IndexEntry::Kind::lost ? IndexEntry::Kind::tombstone : entry.kind});
+}
+
+// No copy of them has returned yet. If the entry called them present, their holes would hide the ancestors' data.
+Pieces Examination::awaited_pieces() const {
+  const bool has_used_all = task_.holders.empty() || (gathered_ && remains_hash_ == 0);
+  if ((has_used_all && is_awaited_back(parts_.context, note_)) || SD_BUG(index_returns_to_holes)) return 0;
+  Blocks unknown = note_.older & note_.fillable;
+  for (std::uint32_t block = 0; block < limits::blocks_per_object; ++block)
+    if (note_.version_of(block) != Version{}) unknown.reset(block);
+  return pieces_of(unknown);
 }
 
 // A piece that was present then has stayed so: nothing is copied while the entry is doubted.
@@ -162,9 +198,11 @@ bool Examination::take_returned_entry(const IndexEntry& entry) {
   if (entry.doubted) {
     const bool tells =
         returned.kind != IndexEntry::Kind::none && !(returned.doubted && returned.kind == IndexEntry::Kind::lost);
-    const auto missing = tells ? entry.missing & returned.missing : entry.missing;
-    if (!returned.doubted || missing != entry.missing)
-      return amend({entry.kind, missing, returned.doubted && missing != 0});
+    const Pieces awaited =
+        returned.kind == IndexEntry::Kind::own ? entry.missing & ~returned.missing & awaited_pieces() : 0;
+    const auto missing = tells ? (entry.missing & returned.missing) | awaited : entry.missing;
+    const bool doubted = returned.doubted || awaited != 0;
+    if (!doubted || missing != entry.missing) return amend({entry.kind, missing, doubted && missing != 0});
   }
   if (returned.doubted || returned.kind == IndexEntry::Kind::own || !note_.of_entry || note_.fillable.none())
     return false;
@@ -195,11 +233,16 @@ bool Examination::assume_unwritten() {
 // --- Filling
 
 bool Examination::fill() {
-  if (note_.fillable.none() || !task_.may_fill || task_.holders.empty()) return false;
+  if (note_.fillable.none() || !task_.may_fill) return false;
   if (!std::exchange(gathered_, true)) {
-    step_ = Step::gathering;
-    reader_ = std::make_unique<RemainsReader>(parts_.context, serial_, oid(), note_, task_.holders);
-    return true;
+    if (!task_.holders.empty()) {
+      step_ = Step::gathering;
+      LossNote note = note_;
+      note.filled_from -= examinations::hash_of(returned_trim());
+      reader_ = std::make_unique<RemainsReader>(parts_.context, serial_, oid(), note, task_.holders);
+      return true;
+    }
+    on_gathered();
   }
   std::erase_if(salvaged_, [&](const auto& each) { return !note_.fillable[each.first]; });
   Blocks with_data;
@@ -216,11 +259,13 @@ bool Examination::fill() {
 
 void Examination::on_gathered() {
   const std::unique_ptr<RemainsReader> reader = std::move(reader_);
-  if (reader->failed()) return fail();
-  if (reader->remains().empty()) return;
-  remains_hash_ = reader->hash();
+  if (reader && reader->failed()) return fail();
+  const std::optional<SalvagedBlock> trim = returned_trim();
+  const std::uint64_t hash = (reader ? reader->hash() : 0) + examinations::hash_of(trim);
+  if (hash == 0 || hash == note_.filled_from) return;
+  remains_hash_ = hash;
   const replication::Context& context = parts_.context;
-  std::vector<Remains> remains = reader->remains();
+  std::vector<Remains> remains = reader ? reader->remains() : std::vector<Remains>{};
   const auto predates_entry = [&](const Remains& each) {
     return note_.of_entry && each.version.log_index() < task_.index_as_of && !SD_BUG(trimmed_copy_fills);
   };
@@ -228,9 +273,20 @@ void Examination::on_gathered() {
   for (Remains& each : remains)
     if (predates_entry(each)) each.note.holder = no_node;
   const Salvage salvage(note_, remains, context.code ? &*context.code : nullptr, context.pool);
-  for (std::uint32_t number = 0; number < limits::blocks_per_object; ++number)
-    if (auto block = note_.fillable[number] ? salvage.block(number) : std::nullopt)
-      salvaged_.emplace(number, std::move(*block));
+  for (std::uint32_t number = 0; number < limits::blocks_per_object; ++number) {
+    if (!note_.fillable[number]) continue;
+    std::optional<SalvagedBlock> block = salvage.block(number);
+    if (trim && trim->version >= note_.version_of(number) && (!block || trim->version > block->version)) block = trim;
+    if (block) salvaged_.emplace(number, std::move(*block));
+  }
+}
+
+// A tombstone counts as an empty copy. It ends only a loss that is no later than that of its index.
+std::optional<SalvagedBlock> Examination::returned_trim() const {
+  if (task_.trimmed_before == Version{}) return {};
+  return SalvagedBlock{
+      .version = task_.trimmed_before,
+      .certain = task_.returned == IndexEntry{IndexEntry::Kind::tombstone} && note_.since <= task_.index_lost_at};
 }
 
 // An empty run ends the filling: the blocks that are left need only their marks.

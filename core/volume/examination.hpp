@@ -40,6 +40,8 @@ class Examination {
     std::uint32_t index = 0;
     ActingSet holders = {};                   // of remains, or of copies from before the last declaration
     std::optional<IndexEntry> returned = {};  // from a copy of the index that has every flushed write
+    Version trimmed_before = {};              // a copy of the index shows that the object was empty at this version
+    std::uint64_t index_lost_at = 0;          // LossNote::since of the index
     // The index was doubted as of this log index. If it did not name the object, an earlier copy was trimmed.
     std::uint64_t index_as_of = 0;
     bool index_was_doubted_before = false;  // then such a copy may also be from the earlier loss
@@ -78,6 +80,7 @@ class Examination {
   bool change(const LossNote& next, BlockRun run = {}, Slice data = {}, std::optional<Version> expected_version = {});
   bool read(BlockRun run, Step step);
   bool resolve_entry(const IndexEntry& entry);
+  [[nodiscard]] Pieces awaited_pieces() const;
   bool take_returned_entry(const IndexEntry& entry);
   bool fill();
   [[nodiscard]] BlockRun next_to_zero(const Blocks& blocks) const;
@@ -87,6 +90,7 @@ class Examination {
   bool acknowledge(const IndexEntry& entry);
   bool zero_damaged(const IndexEntry& entry);
   void on_gathered();
+  [[nodiscard]] std::optional<SalvagedBlock> returned_trim() const;
   void on_probed(Status status);
 
   AuditParts parts_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/sim_bug.hpp"
 #include "core/replication/coverage.hpp"
 #include "core/replication/notes.hpp"
 
@@ -130,7 +131,9 @@ bool LossAudit::examine_next() {
     const Oid oid = Oid::data(context.vid, index);
     if (!has_returned_index(index / limits::index_entries_per_object) || !has_lists(oid)) return !pass_->done.empty();
     task.returned = returned_entry(index);
-    task.index_as_of = pass_->index.note.base.log_index();
+    add_returned_trims(task);
+    task.index_as_of = pass_->index.note.version_of(0).log_index();
+    task.index_lost_at = pass_->index.note.since;
     task.index_was_doubted_before = pass_->index.note.rewritten.blocks.any();
     task.holders = pass_->remains->holders(oid.remains(), UINT64_MAX);
     for (const NodeId node : pass_->copies->holders(oid, context.state.declared_at))
@@ -216,24 +219,44 @@ void LossAudit::on_index_step(Status status) {
   if (index.reader ? index.reader->failed() : !index.is_peered) pass_->result.complete = false;
 }
 
-std::optional<IndexEntry> LossAudit::returned_entry(std::uint32_t index) const {
-  const ReturnedIndex& returned = pass_->index;
-  if (!returned.reader) return {};
-  if (returned.reader->remains().empty()) {
-    const bool is_unwritten = !returned.reader->failed() && is_awaited_back(parts_.context, returned.note);
-    return is_unwritten ? std::optional(IndexEntry{.doubted = true}) : std::nullopt;
-  }
+std::optional<IndexEntry> LossAudit::entry_in(const LossNote& note, std::span<const Remains> copies,
+                                              std::uint32_t index, bool needs_witness) const {
   const std::uint32_t offset = ObjectMap::place_of_entry(index).offset;
-  const auto page = Salvage(returned.note, returned.reader->remains(), nullptr, parts_.context.pool)
-                        .block(offset / limits::block_size);
+  const auto page = Salvage(note, copies, nullptr, parts_.context.pool).block(offset / limits::block_size);
   if (!page) return {};
   IndexEntry entry;
   if (!page->data.empty()) {
     Reader reader(page->data.bytes().subspan(offset % limits::block_size));
     entry = IndexEntry::decode(reader, parts_.context.vid);
   }
-  entry.doubted = entry.doubted || !page->certain;
+  entry.doubted = entry.doubted || (needs_witness && !page->certain);
   return entry.kind == IndexEntry::Kind::foreign ? std::nullopt : std::optional(entry);
+}
+
+std::optional<IndexEntry> LossAudit::returned_entry(std::uint32_t index) const {
+  const ReturnedIndex& returned = pass_->index;
+  if (!returned.reader) return {};
+  const auto is_of_last_loss = [&](const Remains& each) { return each.version >= returned.note.version_of(0); };
+  if (std::ranges::any_of(returned.reader->remains(), is_of_last_loss))
+    return entry_in(returned.note, returned.reader->remains(), index, true);
+  const bool is_unwritten = !returned.reader->failed() && is_awaited_back(parts_.context, returned.note);
+  return is_unwritten ? std::optional(IndexEntry{.doubted = true}) : std::nullopt;
+}
+
+// Also from copies of an earlier loss. A piece that has hidden the ancestors' data does so for good, and a tombstone
+// shows that the data of earlier generations is gone.
+void LossAudit::add_returned_trims(Examination::Task& task) const {
+  using Kind = IndexEntry::Kind;
+  if (!pass_->index.reader || SD_BUG(returned_trim_is_ignored)) return;
+  for (const Remains& each : pass_->index.reader->remains()) {
+    const std::optional<IndexEntry> entry = entry_in({}, {&each, 1}, task.index, false);
+    if (!entry || entry->doubted || (entry->kind != Kind::tombstone && entry->kind != Kind::own)) continue;
+    if (!task.returned || (task.returned->kind == Kind::none && task.returned->doubted))
+      task.returned = {entry->kind, entry->missing, true};
+    task.returned->missing &= entry->missing;
+    if (entry->kind == Kind::tombstone)
+      task.trimmed_before = std::max(task.trimmed_before, {Version::generation_of(each.version.log_index(), 0), 0});
+  }
 }
 
 // --- Replies

@@ -82,7 +82,10 @@ class LossAudit {
   bool has_lists(Oid oid);
   bool has_returned_index(std::uint32_t number);
   void on_index_step(Status status);
+  [[nodiscard]] std::optional<IndexEntry> entry_in(const LossNote& note, std::span<const Remains> copies,
+                                                   std::uint32_t index, bool needs_witness) const;
   [[nodiscard]] std::optional<IndexEntry> returned_entry(std::uint32_t index) const;
+  void add_returned_trims(Examination::Task& task) const;
   void count(std::uint32_t index, const Examination::Result& result);
   std::optional<cluster::ReviseLoss> conclude();
   RemainsReader* reader_of(std::uint64_t serial);

@@ -92,7 +92,7 @@ std::optional<SalvagedBlock> Salvage::block(std::uint32_t number) const {
     const std::optional<Version> as_of = salvaging::known_as_of(each, in_strip);
     if (each.strip != strip || !as_of || each.version < note_.base || own.unreadable[number]) continue;
     if (std::optional<Slice> data = salvaging::stored_block(each, in_strip))
-      offer(SalvagedBlock{*data, own.fillable[number] ? own.version_of(number) : *as_of,
+      offer(SalvagedBlock{*data, own.fillable[number] && own.older[number] ? own.version_of(number) : *as_of,
                           !each.note.partial && is_latest(each.version) && !own.older[number], own.pinned[number]});
   }
   for (const Version version : versions_)

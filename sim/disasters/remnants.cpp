@@ -124,8 +124,7 @@ void Remnants::add_copies(const NodeMachine& machine, Copies& copies) {
           continue;
         }
         if (oid == Oid::index_object(oid.vid(), 0))
-          for (const Oid named : remnants::named_in(drive.read({oid, strip}), oid.vid()))
-            named_[named] = std::max(named_[named], version);
+          named_.merge(remnants::named_in(drive.read({oid, strip}), oid.vid()));
         if (!oid.is_remains()) {
           Version& newest = (oid.is_data() && LossNote::decode(found.note).fillable.any() ? noted_ : newest_)[oid];
           newest = std::max(newest, version);
@@ -170,14 +169,6 @@ bool Remnants::loses_witness(const cluster::Vdi& entry, const Copies& copies, co
   return exists;
 }
 
-// Only absent drives have the index that records the object's removal, and an outdated index still names the object.
-bool Remnants::may_outlive_removal(const cluster::Vdi& entry, std::uint32_t index, const Copies& copies,
-                                   const std::set<Drive>& absent) const {
-  const Oid of_index = Oid::index_object(entry.vid, 0);
-  const auto named = named_.find(Oid::data(entry.vid, index));
-  return named != named_.end() && named->second < newest_.at(of_index) && !is_intact(entry, of_index, copies, absent);
-}
-
 void Remnants::assess(const cluster::State& state, const std::set<Drive>& destroyed, const std::set<Drive>& away) {
   Copies copies;
   named_.clear();
@@ -215,11 +206,6 @@ void Remnants::assess(const cluster::State& state, const std::set<Drive>& destro
       };
       cell.may_be_hidden = cell.may_be_hidden || std::ranges::any_of(entries_read_by(state, *vdi), names_unwritten);
       cell.has_lost_base = cell.has_lost_base || !can_be_read(absent);
-      const auto returns = [&](const cluster::Vdi* entry) {
-        return may_outlive_removal(*entry, index, copies, absent);
-      };
-      if (cell.history[cell.flushed] == 0 && std::ranges::any_of(entries_read_by(state, *vdi), returns))
-        cell.may_be_lost = true;
       const auto own = copies.find(Oid::data(vdi->vid, index));
       // A later trim has made it a hole, which only the index tells from a snapshot's block.
       const bool is_trimmed =

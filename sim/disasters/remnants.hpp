@@ -40,15 +40,12 @@ class Remnants {
   [[nodiscard]] bool loses_witness(const cluster::Vdi& entry, const Copies& copies,
                                    const std::set<Drive>& destroyed) const;
 
-  [[nodiscard]] bool may_outlive_removal(const cluster::Vdi& entry, std::uint32_t index, const Copies& copies,
-                                         const std::set<Drive>& absent) const;
-
   Stage& stage_;
   Images& images_;
   std::map<Oid, Version> newest_;          // that any drive was seen to have
   std::map<Oid, Version> noted_;           // likewise, of versions that wait to be filled
   std::map<Oid, Version> before_rebuild_;  // of each index: the newest that was not rebuilt
-  std::map<Oid, Version> named_;           // the newest index that names each object, at the last assessment
+  std::set<Oid> named_;                    // by any index, at the last assessment
 };
 
 }  // namespace sd::sim::disasters
