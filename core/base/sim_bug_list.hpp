@@ -105,10 +105,12 @@
   X(keep_orphans, "an object begins although members hold one of its name that no index names")                       \
   X(forget_absent_orphan, "an entry is set although an absent replica may hold an object that no index names")        \
   X(await_dropped_commit, "an object waits for a version that one strip has committed and a later peering dropped")   \
+  X(await_dropped_first_write, "an object that has begun anew waits for a first write that one strip has committed")  \
   X(snapshot_decision_unsynced, "a power loss brings an absent replica's write into a snapshot that was read")        \
   X(decision_unsynced, "a second power loss undoes a decision that was made without an absent replica")               \
   X(alarm_forgets_trimmed, "an owner that reloads its VDI after lost writes forgets which objects are empty")         \
   X(marker_of_nothing_stays, "a replica stays excluded from an object whose only write was lost")                     \
+  X(await_bare_markers, "an object of which only markers are left waits for a complete copy")                         \
   X(commit_on_few_strips, "peering commits an unacknowledged write that leaves intact strips useless")                \
   X(forward_with_fewer, "a write that fewer members hold than there are data strips is rolled forward")               \
   X(settle_before_flush, "strips make a version their own before all have it for good")                               \

@@ -50,6 +50,13 @@ void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& r
     reply.blind_through |= SD_BUG(damage_blinds_always) ? Reply::blind_always : Reply::blind_by_damage;
 }
 
+// The declaration does not cover the writes that a damaged journal has lost since.
+Reply::Cause cause_after_declaration(const Context& context, Oid oid) {
+  const std::uint64_t journal_lost_through = context.blind_through(ObjectRange::of(oid), true);
+  const bool is_covered = journal_lost_through == 0 || journal_lost_through < context.state.declared_at;
+  return is_covered ? Reply::Cause::drives_declared_lost : Reply::Cause::damage;
+}
+
 // Below lost_disk_level a reply has no blind_through, so a query's reply carries it in `chunks`. Older releases ignore
 // that. To them the copy poses as incomplete, which covers no epoch that had another replica.
 bool must_pose_as_incomplete(const Context& context, Oid oid, const Reply& reply) {
@@ -406,7 +413,8 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
     reply.only_remains = (!reply.exists || served.perhaps_lost) && context_.store.holds(r.oid.remains());
     reply.blind_through = context_.blind_through(ObjectRange::of(r.oid), !served.perhaps_lost);
     if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
-    if (served.perhaps_lost && context_.store.are_declared_lost()) reply.cause = Reply::Cause::drives_declared_lost;
+    if (served.perhaps_lost && context_.store.are_declared_lost())
+      reply.cause = cause_after_declaration(context_, r.oid);
     if (served.from != context_.self && must_pose_as_incomplete(context_, r.oid, reply)) reply.incomplete = true;
     if (!reply.exists && is_retired(context_, r)) peer::mark_retired(reply);
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;

@@ -303,6 +303,19 @@ TEST(ReplicaWithLostWrites, LooksIncompleteToAnOwnerOfAnOldRelease) {
   EXPECT_FALSE(query_after_lost_writes(lost_disk_level).incomplete);
 }
 
+// The journal may have had the object's first write, and no declaration would record that loss.
+TEST(ReplicaWithLostWrites, IsNotExcusedByAnEarlierDeclarationOfItsDrive) {
+  Members m(1);
+  m.set_level(disasters_level);
+  m.admit_owner();
+  m.place();
+  m.disks(1).miss(epoch_index);
+  m.disks(1).set_declared_lost(true);
+  EXPECT_EQ(query(m).cause, ObjectReply::Cause::drives_declared_lost);
+  m.disks(1).set_lost_writes(1);
+  EXPECT_EQ(query(m).cause, ObjectReply::Cause::damage);
+}
+
 TEST(ReplicaWithLostWrites, NamesTheEpochsInAFieldThatOldLevelsHave) {
   expect_only_bug_breaks(SimBug::old_level_hides_loss,
                          [] { return query_after_lost_writes(lost_disk_level - 1).chunks == epoch_index; });

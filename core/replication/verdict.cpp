@@ -228,6 +228,18 @@ bool all_heard_or_given_up(const Question& q) {
   });
 }
 
+// A first write is pending, and it is newer than every committed version. So a peering has dropped them all.
+bool began_anew(const Question& q) {
+  if (SD_BUG(await_dropped_first_write)) return false;
+  Version committed;
+  for (const Answer& answer : q.answers)
+    if (is_whole(answer)) committed = std::max(committed, settled_version(answer));
+  return std::ranges::any_of(q.answers, [&](const Answer& answer) {
+    return !answer.earlier.empty() && answer.earlier.front() == Version{} &&
+           (answer.earlier.size() > 1 ? answer.earlier[1] : answer.version).generation > committed.generation;
+  });
+}
+
 // Versions above the winner can never be completed, although no member has lost anything durable. So a peering has
 // dropped them, and none was acknowledged. Pulls and exclusions lose nothing, because they take only strips that can be
 // spared. The exception is the repair of a damaged strip, which keeps its version.
@@ -237,8 +249,26 @@ bool newer_were_dropped(const Question& q, Version winner) {
     return answer.blind_through == 0 && !answer.ruined && (is_whole(answer) || is_marker || answer.version <= winner);
   };
   const auto has_losses = [](const Period& period) { return period.forced || !period.given_up.empty(); };
-  return winner != Version{} && all_heard(q) && std::ranges::all_of(q.answers, is_intact) &&
+  return (winner != Version{} || began_anew(q)) && all_heard(q) && std::ranges::all_of(q.answers, is_intact) &&
          std::ranges::none_of(q.periods, has_losses) && !SD_BUG(await_dropped_commit);
+}
+
+// Nobody has lost anything durable, and nobody has more than a marker. A copy gives way to a marker only beside a
+// durable one, so a power loss has undone the only writes.
+bool has_only_markers(const Question& q) {
+  const auto is_marker = [](const Answer& answer) {
+    return answer.incomplete && answer.version.sequence == 0 && answer.blind_through == 0 && !answer.interrupted &&
+           !answer.ruined;
+  };
+  return !q.answers.empty() && std::ranges::all_of(q.answers, is_marker) && all_heard(q) &&
+         std::ranges::none_of(q.periods, [](const Period& period) { return period.forced; });
+}
+
+Verdict judge_as_unwritten(Question q) {
+  for (Answer& answer : q.answers) answer = {answer.from, {}};
+  Verdict verdict = judge(q);
+  verdict.final = false;  // the record of the decision replaces the markers
+  return verdict;
 }
 
 // The node misses a drive, but was no replica of this object while it had that drive and the VDI existed.
@@ -395,6 +425,7 @@ bool shows_unacknowledged(const Question& q, const Answer& answer, Version versi
 
 Verdict judge(const Question& q) {
   if (const std::optional<Question> explained = with_drives_explained(q)) return judge(*explained);
+  if (has_only_markers(q) && !SD_BUG(await_bare_markers)) return judge_as_unwritten(q);
   Verdict verdict;
   const bool coded = q.redundancy.coded();
   const auto newest_of_all = newest(q, true);

@@ -91,5 +91,32 @@ TEST(AnExclusionMarker, IsReplacedAlthoughNothingIsLeftOfTheObject) {
   expect_only_bug_breaks(SimBug::marker_of_nothing_stays, [&] { return !judge(question).final; });
 }
 
+TEST(AnInterruptedCommit, OfAFirstWriteIsUndoneOnceAnotherHasBegun) {
+  const Version dropped{Version::generation_of(10, 0), 1}, begun{Version::generation_of(20, 0), 1};
+  Question question;
+  question.redundancy = {2, 1};
+  question.acting = question.places = {1, 2, 3};
+  question.periods = {{10, {1, 2, 3}, {1, 2}, {}}, {20, {2, 3}, {}, {}}, {30, {1, 2, 3}, {}, {}}};
+  question.answers = {{1, dropped, false, 1}, {2, begun, false, 2, {Version{}}}, {3, {}}};
+  expect_only_bug_breaks(SimBug::await_dropped_first_write,
+                         [&] { return judge(question).outcome == Verdict::Outcome::decided; });
+  question.answers[1] = {2, {}};  // nothing shows why the other strips are gone
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
+}
+
+TEST(AnExclusionMarker, AtEveryReplicaMeansThatNothingWasFlushed) {
+  Question question;
+  question.redundancy = {1, 1};
+  question.acting = {1, 2};
+  question.periods = {{10, {1, 2}, {1, 2}, {}}, {20, {1, 2}, {1}, {}}, {30, {1, 2}, {}, {}}};
+  question.answers = {{1, {Version::generation_of(10, 0), 0}, true}, {2, {Version::generation_of(20, 0), 0}, true}};
+  expect_only_bug_breaks(SimBug::await_bare_markers, [&] {
+    const Verdict verdict = judge(question);
+    return verdict.outcome == Verdict::Outcome::decided && verdict.winner == Version{} && !verdict.final;
+  });
+  question.answers.pop_back();
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
+}
+
 }  // namespace verdict_bugs_test
 }  // namespace sd::replication
