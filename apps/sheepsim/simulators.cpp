@@ -11,6 +11,7 @@
 #include "sim/replicas/run.hpp"
 #include "sim/store/run.hpp"
 #include "sim/streams/run.hpp"
+#include "sim/verdicts/run.hpp"
 #include "sim/words.hpp"
 
 namespace sd::sim {
@@ -49,7 +50,7 @@ SimulatorInfo::Switches switches(std::uint64_t seed, const Words& words) {
 
 constexpr SimulatorInfo rows[] = {
     {SimulatorId::cluster, "cluster",
-     "run one cluster: the default, except that --search and --measure use all simulators", 23, run_seed,
+     "run one cluster: the default, except that --search and --measure use all simulators", 22, run_seed,
      check_cluster_words, describe_cluster, nullptr},
     {SimulatorId::protection, "protection", "run two clusters with a mirror, groups, schedules and the trash", 9,
      with_archive<protection::run_seed>, protection::check_words, describe_plan<protection::plan_of>,
@@ -70,6 +71,8 @@ constexpr SimulatorInfo rows[] = {
      incidents::run_seed, incidents::check_words, describe_plan<incidents::plan_of>, switches<incidents::plan_of>},
     {SimulatorId::streams, "streams", "run only the NBD front, a vhost-user device or the UDP transport", 1,
      streams::run_seed, streams::check_words, describe_plan<streams::plan_of>, switches<streams::plan_of>},
+    {SimulatorId::verdicts, "verdicts", "run only the verdict of peering, on models of an object's replicas", 1,
+     verdicts::run_seed, verdicts::check_words, describe_plan<verdicts::plan_of>, switches<verdicts::plan_of>},
 };
 
 }  // namespace simulator_table

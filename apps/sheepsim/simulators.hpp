@@ -17,7 +17,8 @@ enum class SimulatorId : std::uint8_t {
   cluster_log,
   replicas,
   incidents,
-  streams
+  streams,
+  verdicts
 };
 
 struct SimulatorInfo {

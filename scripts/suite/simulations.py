@@ -68,6 +68,7 @@ def all_steps() -> Iterator[Step]:
     yield from seeds("seeds, replicas", f"{SIM} --replicas", 100, 500, 50000)
     yield from seeds("seeds, incidents", f"{SIM} --incidents", 10, 50, 5000)
     yield from seeds("seeds, client protocols", f"{SIM} --streams", 200, 1000, 100000)
+    yield from seeds("seeds, verdicts", f"{SIM} --verdicts", 100, 300, 50000)
 
     yield from seeds("seeds, two clusters", f"{SIM} --protection", 5, 25, 2000)
     yield step("two clusters, coverage", f"{SIM} --protection --probes --seeds 1..300 --jobs $SD_JOBS", Load.ALL_CPUS)

@@ -1,0 +1,404 @@
+#include "sim/verdicts/run.hpp"
+
+#include <array>
+#include <optional>
+
+#include "core/base/random.hpp"
+#include "core/replication/member_set.hpp"
+#include "core/replication/superseded.hpp"
+#include "sim/branching.hpp"
+#include "sim/verdicts/replicas.hpp"
+
+namespace sd::sim::verdicts {
+
+using Row = Switch<Plan>;
+constexpr std::array rows{Row{"coded", &Plan::coded, 60},       Row{"power", &Plan::power, 75},
+                          Row{"moves", &Plan::moves, 60},       Row{"full", &Plan::full, 40},
+                          Row{"drives", &Plan::drives, 35},     Row{"disasters", &Plan::disasters, 35},
+                          Row{"journals", &Plan::journals, 25}, Row{"impatient", &Plan::impatient, 30}};
+constexpr Switches<Plan> switches{rows};
+
+std::string check_words(const Words& words) { return switches.check(words); }
+std::vector<std::pair<std::string, bool>> switches_of(const Plan& plan) { return switches.values(plan); }
+std::string to_text(const Plan& plan) { return "lives of an object:" + switches.text(plan); }
+
+Plan plan_of(std::uint64_t seed, const Words& words) {
+  Random random(~seed);
+  return switches.draw([&](std::uint32_t bound) { return random.below(bound); }, words);
+}
+
+namespace lives {
+
+using member_set::contains;
+using member_set::take;
+using replication::Question;
+using replication::Verdict;
+
+std::string text_of(Version version) {
+  return std::to_string(version.log_index()) + "." + std::to_string(version.round()) + "/" +
+         std::to_string(version.sequence);
+}
+
+std::string text_of(const Question& question) {
+  std::string text = question.patience_over ? "no longer waits;" : "";
+  for (const replication::Period& period : question.periods) {
+    text += " period " + std::to_string(period.log_index) + ":";
+    for (const NodeId id : period.acting)
+      text += " " + std::to_string(id) + (contains(period.restarted, id) ? "r" : "") +
+              (contains(period.given_up, id) ? "x" : "");
+  }
+  for (const replication::Answer& answer : question.answers) {
+    text += "; node" + std::to_string(answer.from) + " strip " + std::to_string(answer.strip);
+    for (const Version version : answer.earlier) text += " " + text_of(version);
+    text += " " + text_of(answer.version) + (answer.incomplete ? " incomplete" : "") +
+            (answer.interrupted ? " interrupted" : "") + (answer.declared_lost ? " lost" : "") +
+            (answer.blind_through != 0 ? " blind through " + std::to_string(answer.blind_through) : "");
+  }
+  return text;
+}
+
+class Life {
+ public:
+  Life(const Plan& plan, Random& random, Report& report, TraceSink* sink)
+      : plan_(plan), random_(random), report_(report), sink_(sink) {}
+
+  void step() {
+    if (plan_.disasters && one_in(40)) return lose_many();
+    if (one_in(3)) return change_a_node();
+    if (one_in(8)) return sync(pick());
+    if (!ready_) return peer();
+    if (one_in(2)) return write();
+    flush();
+    if (writers_ == all_.acting() && one_in(2)) all_.mark_clean();
+  }
+
+ private:
+  // A later winner is this version, or was written over it afterwards.
+  struct Promise {
+    Version version;
+    std::size_t writes_before = 0;
+  };
+  struct Write {
+    Version previous;
+    std::size_t number = 0;
+  };
+
+  bool one_in(std::uint64_t bound) { return random_.below(bound) == 0; }
+  NodeId pick() { return all_.ring[random_.below(all_.ring.size())]; }
+  Copy& copy_at(NodeId id) { return all_.nodes.at(id).copy; }
+  void sync(NodeId id) {
+    Node& node = all_.nodes.at(id);
+    node.synced = node.copy;
+    if (one_in(3)) node.applied = node.copy;
+  }
+  bool is_cut_off() { return one_in(haste_); }
+  void trace(const char* what, NodeId id = 0) const {
+    if (sink_) sink_->line(all_.log_index, id != 0 ? "node" + std::to_string(id) : "owner", what);
+  }
+  void expect(bool holds, Outcome outcome, const char* otherwise) {
+    if (holds || report_.outcome != Outcome::ok) return;
+    report_.outcome = outcome;
+    report_.what = otherwise;
+  }
+  Redundancy draw_redundancy() {
+    constexpr std::array codes{Redundancy{2, 1}, Redundancy{2, 1}, Redundancy{2, 2}, Redundancy{3, 2}};
+    return plan_.coded ? codes.at(random_.below(codes.size())) : Redundancy::copies(one_in(2) ? 2 : 3);
+  }
+
+  // --- Failures
+
+  void change_a_node() {
+    const NodeId id = pick();
+    Node& node = all_.nodes.at(id);
+    if (plan_.moves && !node.up && id != all_.ring.back() && one_in(3)) {
+      std::iter_swap(std::ranges::find(all_.ring, id), all_.ring.end() - 1);
+    } else if (plan_.moves && one_in(4)) {
+      std::iter_swap(std::ranges::find(all_.ring, id), std::ranges::find(all_.ring, pick()));
+    } else if (plan_.disasters && !node.up && one_in(4)) {
+      replace(id);
+    } else if (!node.up) {
+      start(id);
+    } else if (node.misses_drive && one_in(2)) {
+      node.misses_drive = false;
+      all_.declared_at = all_.log_index + 1;
+    } else if (node.journal_lost_at >= all_.forced_at && one_in(3)) {
+      all_.declared_at = all_.forced_at = all_.log_index + 1;
+    } else if (plan_.drives && one_in(6)) {
+      lose_drive(id);
+    } else if (plan_.journals && one_in(6)) {
+      trace("loses a part of its journal", id);
+      node.copy = node.synced = node.applied;
+      node.journal_lost_at = all_.log_index;
+      node.up = false;
+      take(holders_, id);
+    } else if (one_in(2)) {
+      stop(id);
+    } else {
+      return;
+    }
+    begin_period();
+  }
+
+  void begin_period() {
+    ++report_.faults;
+    all_.begin_period();
+    ready_.reset();
+  }
+
+  void stop(NodeId id) {
+    Node& node = all_.nodes.at(id);
+    node.up = false;
+    if (!plan_.power || one_in(3)) return;
+    trace("loses power", id);
+    if (std::exchange(node.copy, node.synced) != node.synced) take(holders_, id);
+  }
+
+  void lose_drive(NodeId id) {
+    trace("loses a drive", id);
+    Node& node = all_.nodes.at(id);
+    node.copy = node.synced = node.applied = {};
+    node.misses_drive = true;
+    node.drive_lost_at = all_.log_index;
+    take(holders_, id);
+  }
+
+  // Most replicas are declared lost, or their drives. The absent nodes return.
+  void lose_many() {
+    for (const NodeId id : ActingSet(all_.acting())) {
+      if (one_in(4)) continue;
+      one_in(2) ? replace(id) : lose_drive(id);
+      all_.nodes.at(id).misses_drive = false;
+    }
+    for (const NodeId id : all_.ring)
+      if (!all_.nodes.at(id).up) start(id);
+    all_.declared_at = all_.log_index + 1;
+    begin_period();
+  }
+
+  void start(NodeId id) {
+    all_.nodes.at(id).up = true;
+    all_.nodes.at(id).started_at = all_.log_index + 1;
+  }
+
+  void replace(NodeId id) {
+    all_.nodes.at(id).up = false;
+    all_.nodes.at(id).declared_lost = true;
+    all_.declared_at = all_.log_index + 1;
+    take(holders_, id);
+    const NodeId successor = all_.nodes.size() + 1;
+    all_.nodes[successor] = {};
+    *std::ranges::find(all_.ring, id) = successor;
+  }
+
+  // --- A peered object
+
+  void promise() {
+    acknowledged_ = {*ready_, writes_.size()};
+    holders_ = writers_;
+  }
+
+  // If it is cut off, it reaches only some replicas.
+  void write() {
+    const Version previous = *std::exchange(ready_, {});
+    const Version version{Version::generation_of(all_.log_index, round_), previous.sequence + 1};
+    writes_[version] = {previous, writes_.size()};
+    const bool completes = !is_cut_off();
+    trace(completes ? "writes" : "begins a write");
+    for (const NodeId id : writers_) {
+      Copy& copy = copy_at(id);
+      if (!completes && one_in(2)) continue;
+      if (previous == Version{}) copy = {.strip = strips_[id]};
+      expect(copy.holds(previous) && copy.newest() == previous && copy.strip == strips_[id], Outcome::safety,
+             "a replica stays in use although it differs from the winner");
+      copy.versions.push_back(version);
+      if (!plan_.coded) copy.commit(version);
+    }
+    if (completes) {
+      ++report_.operations;
+      ready_ = version;
+      promise();
+    } else if (one_in(2)) {
+      stop(writers_[random_.below(writers_.size())]);
+      begin_period();
+    }
+  }
+
+  void flush() {
+    trace("flushes");
+    for (const NodeId id : writers_) sync(id);
+    flushed_ = acknowledged_;
+    for (const NodeId id : writers_)
+      if (copy_at(id).holds(*ready_) && !is_cut_off()) copy_at(id).commit(*ready_);
+  }
+
+  // --- Peering
+
+  [[nodiscard]] bool keeps(Version winner, const Promise& promise) const {
+    for (; winner != promise.version; winner = writes_.at(winner).previous)
+      if (winner == Version{} || writes_.at(winner).number < promise.writes_before) return false;
+    return true;
+  }
+
+  void judge_wait() {
+    const auto has_replied = [&](const Node& node) {
+      return node.declared_lost || (node.up && !node.misses_drive && node.journal_lost_at < all_.forced_at);
+    };
+    const auto is_intact = [](const Node& node) {
+      return node.up && node.drive_lost_at + node.journal_lost_at == 0 && !node.copy.incomplete;
+    };
+    expect(!all_.all_replicas_since(0, has_replied), Outcome::liveness, "peering waits although nobody is awaited");
+    const bool is_held = acknowledged_ && holders_.size() >= all_.redundancy.data;
+    expect(!is_held || !all_.all_replicas_since(acknowledged_->version.log_index(), is_intact), Outcome::liveness,
+           "peering waits for replicas from before the last write");
+  }
+
+  void judge_decision(const Question& question, const Verdict& verdict) {
+    if (verdict.doubted || verdict.outcome == Verdict::Outcome::given_up) {
+      expect(all_.declared_at != 0, Outcome::durability, "peering gives data up although no loss was declared");
+      flushed_ = acknowledged_ = std::nullopt;
+    }
+    if (question.patience_over || holders_.size() < all_.redundancy.data) acknowledged_ = flushed_;
+    expect(!flushed_ || keeps(verdict.winner, *flushed_), Outcome::durability, "peering undoes what was flushed");
+    expect(!acknowledged_ || keeps(verdict.winner, *acknowledged_), Outcome::durability,
+           "peering undoes what was acknowledged, although enough replicas hold it");
+  }
+
+  void peer() {
+    Question question = all_.question();
+    if (question.acting.size() < all_.redundancy.data) return;
+    question.patience_over = plan_.impatient && one_in(4);
+    if (sink_) trace(text_of(question).c_str());
+    const bool superseded = replication::drop_superseded(question);
+    Verdict verdict = judge(question);
+    if (verdict.outcome != Verdict::Outcome::decided && verdict.outcome != Verdict::Outcome::given_up)
+      return judge_wait();
+    if (verdict.outcome == Verdict::Outcome::given_up)
+      verdict = {.outcome = verdict.outcome, .winner = {}, .laggards = {}, .strips = {}, .holders = {}};
+    if (verdict.outcome == Verdict::Outcome::given_up && plan_.coded) verdict.strips = assign_strips(question, {});
+    if (sink_) trace(("chooses " + text_of(verdict.winner) + (verdict.doubted ? ", doubted" : "")).c_str());
+    judge_decision(question, verdict);
+    ++round_;
+    writers_ = question.acting;
+    for (std::size_t i = 0; i < writers_.size(); ++i) strips_[writers_[i]] = plan_.coded ? verdict.strips[i] : 0;
+    const bool scans = are_equal(question, verdict) && one_in(2);
+    if (!agree(verdict) || !copy_to_laggards(verdict) || is_cut_off()) return;
+    ready_ = verdict.winner;
+    const bool is_final = verdict.final && !verdict.doubted && !superseded && writers_ == question.acting;
+    const auto misses_drive = [](const auto& answer) { return answer.incomplete && answer.blind_through != 0; };
+    if (!scans && (!is_final || std::ranges::any_of(question.answers, misses_drive))) write();
+    if (!ready_) return;
+    expect(std::ranges::none_of(writers_, [&](NodeId id) { return copy_at(id).incomplete; }), Outcome::liveness,
+           "an incomplete copy stays although there is space");
+    promise();
+    if (scans || question.patience_over) flush();
+    if (scans) all_.mark_clean();
+  }
+
+  // A scan marks such an object clean without a write.
+  bool are_equal(const Question& question, const Verdict& verdict) {
+    const auto is_outranked = [&](const auto& each) {
+      return each.second.up && each.second.copy.newest() > verdict.winner;
+    };
+    return verdict.outcome == Verdict::Outcome::decided && !verdict.doubted && !question.patience_over &&
+           std::ranges::none_of(all_.nodes, is_outranked) && std::ranges::all_of(writers_, [&](NodeId id) {
+             const Copy& copy = copy_at(id);
+             return copy.holds(verdict.winner) && copy.versions.size() == 1 && !contains(verdict.laggards, id) &&
+                    all_.nodes.at(id).drive_lost_at + all_.nodes.at(id).journal_lost_at == 0;
+           });
+  }
+
+  // The holders of strips drop what is newer, and then commit the winner.
+  bool agree(const Verdict& verdict) {
+    if (verdict.winner == Version{}) return true;
+    for (const NodeId id : verdict.holders) {
+      if (is_cut_off()) return false;
+      std::erase_if(copy_at(id).versions, [&](Version version) { return version > verdict.winner; });
+      sync(id);
+    }
+    return std::ranges::all_of(verdict.holders, [&](NodeId id) {
+      copy_at(id).commit(verdict.winner);
+      return !is_cut_off();
+    });
+  }
+
+  bool copy_to_laggards(const Verdict& verdict) {
+    for (const NodeId id : verdict.laggards) {
+      const ActingSet sources = plan_.coded ? verdict.holders : ActingSet{verdict.source};
+      expect(std::ranges::count_if(sources, [&](NodeId each) { return copy_at(each).holds(verdict.winner); }) >=
+                 all_.redundancy.data,
+             Outcome::safety, "the sources of a copy do not have the winner");
+      Copy& copy = copy_at(id);
+      take(holders_, id);
+      if (plan_.full && writers_.size() > all_.redundancy.data && one_in(3)) {
+        exclude(id);
+        continue;
+      }
+      if (is_cut_off()) {
+        trace("begins a copy", id);
+        copy.interrupted = copy.versions.size() == 1 && (copy.incomplete ? copy.interrupted : copy != Copy{});
+        copy = {{copy.versions.front()}, strips_[id], true, copy.interrupted};
+        sync(id);
+        return false;
+      } else {
+        copy = {{verdict.winner}, strips_[id]};
+        sync(id);
+      }
+    }
+    return true;
+  }
+
+  void exclude(NodeId id) {
+    trace("is excluded", id);
+    take(writers_, id);
+    if (copy_at(id) != Copy{} && !copy_at(id).incomplete)
+      for (const NodeId other : writers_) sync(other);
+    copy_at(id) = {{{Version::generation_of(all_.log_index, 0), 0}}, strips_[id], true};
+    sync(id);
+  }
+
+  const Plan& plan_;
+  Random& random_;
+  Report& report_;
+  TraceSink* sink_;
+  const std::uint64_t haste_ = 3 + random_.below(10);
+  const Redundancy redundancy_ = draw_redundancy();
+  Replicas all_{redundancy_, redundancy_.size() + random_.below(plan_.moves ? 3 : 1)};
+  // The owner:
+  std::optional<Version> ready_;
+  std::uint32_t round_ = 0;
+  ActingSet writers_;
+  std::map<NodeId, std::uint8_t> strips_;
+  // The checker:
+  std::map<Version, Write> writes_;
+  std::optional<Promise> flushed_, acknowledged_;
+  ActingSet holders_;  // of what was acknowledged
+};
+
+}  // namespace lives
+
+Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {
+  constexpr unsigned lives_per_run = 50, steps_per_life = 80;
+  Report report;
+  report.what = check_words(words);
+  if (!report.what.empty()) report.outcome = Outcome::usage;
+  const Plan plan = plan_of(seed, words);
+  Random random(seed);
+  TraceHash hash;
+  if (remember_hashes) hash.remember();
+  for (unsigned life = 0; life < lives_per_run && report.outcome == Outcome::ok; ++life) {
+    if (sink) sink->line(0, "plan", "a new object");
+    lives::Life object(plan, random, report, sink);
+    for (unsigned step = 0; step < steps_per_life && report.outcome == Outcome::ok; ++step) {
+      if (const auto branch = Branching::on_step()) random = Random(*branch);
+      object.step();
+      hash.fold(report.operations + (report.faults << 20));
+      hash.end_step({.at = 0, .input = "step"});
+    }
+  }
+  report.hash = hash.value();
+  report.steps = hash.steps();
+  report.hashes = hash.after_step();
+  return report;
+}
+
+}  // namespace sd::sim::verdicts

@@ -1,0 +1,25 @@
+#include "sim/verdicts/run.hpp"
+
+#include <gtest/gtest.h>
+
+#include "core/base/planted_bug_test.hpp"
+
+namespace sd::sim::verdicts::run_test {
+
+TEST(VerdictSeeds, DoWork) {
+  const Report report = verdicts::run_seed(1, {"coded=1"});
+  EXPECT_EQ(report.what, "");
+  EXPECT_GT(report.operations, 100U);
+  EXPECT_EQ(verdicts::run_seed(1, {"coded=2"}).outcome, Outcome::usage);
+}
+
+// Whether a bug is found does not depend on sanitizers, and they make the search slow.
+#if defined(SD_SIM_BUGS) && defined(NDEBUG)
+TEST(VerdictSeeds, CatchPlantedBugs) {
+  for (const SimBug bug : {SimBug::await_dropped_commit, SimBug::marker_of_nothing_stays, SimBug::incomplete_covers,
+                           SimBug::losses_add_up, SimBug::keep_superseded})
+    expect_a_seed_catches({bug}, 300, [](std::uint64_t seed) { return !verdicts::run_seed(seed, {}).what.empty(); });
+}
+#endif
+
+}  // namespace sd::sim::verdicts::run_test
