@@ -1,4 +1,4 @@
-// For tests of peering: an owner that reads one object of a VDI on three nodes. The test replies for the replicas.
+// For tests of peering: an owner that reads one object of a VDI on a few nodes. The test replies for the replicas.
 #pragma once
 #include <gtest/gtest.h>
 
@@ -12,7 +12,8 @@ class PeeringBench final : private OpOwner {
   using Requests = std::vector<std::pair<NodeId, peer::ObjectRequest>>;
 
   explicit PeeringBench(Redundancy redundancy, Level level = disasters_level,
-                        const std::vector<cluster::CommandBody>& before_read = {}) {
+                        const std::vector<cluster::CommandBody>& before_read = {}, NodeId members = 3)
+      : state_(cluster::testing::some_members(members)) {
     apply(cluster::Format{1, static_cast<std::uint8_t>(redundancy.size()), true, 0});
     state_.level = level;
     apply(cluster::CreateVdi{.name = "a", .size = limits::object_size, .policy = redundancy.policy()});
@@ -61,7 +62,7 @@ class PeeringBench final : private OpOwner {
   }
 
   BufferPool pool_;
-  cluster::State state_ = cluster::testing::some_members(3);
+  cluster::State state_;
   cluster::Placement placement_;
   std::uint64_t generation_ = 0;
   Requests requests_;

@@ -55,6 +55,28 @@ TEST(Peering, TheLastOlderCopyIsOverwrittenOnlyWhenANewCopyIsDurable) {
   });
 }
 
+TEST(Peering, RemovesAMisplacedStripWhosePendingWritesNobodyWouldCommit) {
+  expect_only_bug_breaks(SimBug::misplaced_strip_keeps_room, [] {
+    const NodeId former = PeeringBench({2, 1}, disasters_level, {}, 4).requests().at(0).first;
+    PeeringBench bench({2, 1}, disasters_level, {cluster::Drain{former, true}}, 4);
+    const auto reply_of = [&](NodeId node) {
+      peer::ObjectReply reply = bench.copy_at(node == former ? 1 : 2);
+      reply.strip = static_cast<std::uint8_t>(node > former ? node - 1 : std::min<NodeId>(node, 3));
+      if (node == former) reply.pending = {std::exchange(reply.version, {})};
+      return reply;
+    };
+    const auto is_removal = [&](const auto& each) {
+      return each.first == former && each.second.op == peer::ObjectRequest::Op::collect;
+    };
+    for (int stage = 0; stage < 8 && !bench.requests().empty(); ++stage) {
+      if (std::ranges::any_of(bench.requests(), is_removal)) return true;
+      if (bench.requests().front().second.op == peer::ObjectRequest::Op::read) break;
+      bench.reply_to_all(reply_of);
+    }
+    return false;
+  });
+}
+
 TEST(Peering, BelowLevel4AFirstWriteThatAFullReplicaLacksIsNotRead) {
   expect_only_bug_breaks(SimBug::read_droppable_version, [] {
     PeeringBench bench({1, 2}, first_level);

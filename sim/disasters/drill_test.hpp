@@ -90,6 +90,18 @@ class Drill {
     }
   }
 
+  // Of every object, with a flush.
+  void trim_first_block() {
+    for (std::size_t first = 0; first < image_.cells.size(); first += cells_per_object) {
+      insist(client::VdiDiscard{image_.name, offset_of(first), limits::block_size});
+      for (Cell& cell : std::span(image_.cells).subspan(first, 2)) {
+        cell.history.push_back(0);
+        cell.on_flushed(0);
+      }
+    }
+    insist(client::VdiFlush{image_.name});
+  }
+
   // The last piece of the first object, where no cell is.
   void trim_unused_piece() {
     insist(client::VdiDiscard{image_.name, limits::object_size - limits::piece_size, limits::piece_size});
@@ -312,6 +324,8 @@ class Drill {
           (readings[cell].kind != Reading::Kind::data || is_wrong(image_.cells[cell], readings[cell])))
         return stage_.fail(describe(image_, cell, readings[cell]));
   }
+  Readings read() { return read_and_check(stage_, image_); }
+  void expect_nothing_undone(const Readings& before) { check_nothing_is_undone(stage_, image_, before, read()); }
   void expect_wrong(std::size_t block) {
     const Readings readings = read_and_check(stage_, image_);
     for (std::size_t cell = 2 * block; cell < readings.size(); cell += cells_per_object)

@@ -46,6 +46,7 @@ constexpr std::array topics{
     "indexes=1 snapshots=1 trims=1 salvages=0",
     "indexes=1 snapshots=1 trims=1 salvages=0 wide=0",
     "indexes=1 snapshots=0 trims=1 salvages=0",
+    "indexes=1 snapshots=1 twice=1 salvages=0 wide=0 extents=0",
     "indexes=1 snapshots=1 trims=0 coded=1 wide=1 returns=0",
     "majority=1 snapshots=0 trims=1 salvages=0 wide=0 late_recovery=0",
     "indexes=0 snapshots=0 trims=0 twice=1 salvages=1 wide=0",

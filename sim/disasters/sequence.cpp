@@ -126,6 +126,7 @@ void Sequence::outdate_replicas() {
     if ((with_node && plan.cluster.copies == 1) || !hardware_.interrupt(chosen, with_node)) return;
     outdated_.push_back(chosen);
     await_membership(stage_);
+    if (may_take_snapshots() && stage_.one_in(3)) snapshotter_.change();
     change();
     if (protection_) protection_->sync(seconds(2));
     if (may_take_snapshots() && stage_.one_in(3)) stage_.one_in(2) ? snapshotter_.change() : snapshotter_.hide_entry();

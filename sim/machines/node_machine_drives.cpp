@@ -63,7 +63,9 @@ void NodeMachine::attach(const Effects::Attach& drive) {
     node_->use_extents(drive.number, disk.extents(drive.number));
     return node_->on_attached(local(now()), drive.number, {}, effects_);
   }
-  SD_ASSERT(drive.number == drives(), "a plugged drive keeps its number at the next start");
+  // A plugged drive must keep its number at the next start, but a salvage may have taken that one.
+  if (drive.number != drives())
+    return node_->on_attached(local(now()), drive.number, "this machine takes no drive before a restart", effects_);
   options_.disks.push_back({drive_path(drive.number), {}});
   unconfirmed_plugs_.insert(drive.number);
   // The drives of a machine share one capacity. A new one must not use up the reserve of the others.
