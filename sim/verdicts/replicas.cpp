@@ -74,4 +74,27 @@ bool Replicas::all_replicas_since(std::uint64_t index, const std::function<bool(
   return true;
 }
 
+std::string text_of(Version version) {
+  return std::to_string(version.log_index()) + "." + std::to_string(version.round()) + "/" +
+         std::to_string(version.sequence);
+}
+
+std::string text_of(const replication::Question& question) {
+  std::string text = question.patience_over ? "no longer waits;" : "";
+  for (const replication::Period& period : question.periods) {
+    text += " period " + std::to_string(period.log_index) + ":";
+    for (const NodeId id : period.acting)
+      text += " " + std::to_string(id) + (member_set::contains(period.restarted, id) ? "r" : "") +
+              (member_set::contains(period.given_up, id) ? "x" : "");
+  }
+  for (const replication::Answer& answer : question.answers) {
+    text += "; node" + std::to_string(answer.from) + " strip " + std::to_string(answer.strip);
+    for (const Version version : answer.earlier) text += " " + text_of(version);
+    text += " " + text_of(answer.version) + (answer.incomplete ? " incomplete" : "") +
+            (answer.interrupted ? " interrupted" : "") + (answer.declared_lost ? " lost" : "") +
+            (answer.blind_through != 0 ? " blind through " + std::to_string(answer.blind_through) : "");
+  }
+  return text;
+}
+
 }  // namespace sd::sim::verdicts

@@ -2,6 +2,7 @@
 #pragma once
 #include <functional>
 #include <map>
+#include <string>
 
 #include "core/replication/verdict.hpp"
 
@@ -47,5 +48,8 @@ class Replicas {
 
   std::vector<replication::Period> periods_;
 };
+
+std::string text_of(Version version);
+std::string text_of(const replication::Question& question);
 
 }  // namespace sd::sim::verdicts

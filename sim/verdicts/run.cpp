@@ -7,7 +7,7 @@
 #include "core/replication/member_set.hpp"
 #include "core/replication/superseded.hpp"
 #include "sim/branching.hpp"
-#include "sim/verdicts/replicas.hpp"
+#include "sim/verdicts/checker.hpp"
 
 namespace sd::sim::verdicts {
 
@@ -34,29 +34,6 @@ using member_set::take;
 using replication::Question;
 using replication::Verdict;
 
-std::string text_of(Version version) {
-  return std::to_string(version.log_index()) + "." + std::to_string(version.round()) + "/" +
-         std::to_string(version.sequence);
-}
-
-std::string text_of(const Question& question) {
-  std::string text = question.patience_over ? "no longer waits;" : "";
-  for (const replication::Period& period : question.periods) {
-    text += " period " + std::to_string(period.log_index) + ":";
-    for (const NodeId id : period.acting)
-      text += " " + std::to_string(id) + (contains(period.restarted, id) ? "r" : "") +
-              (contains(period.given_up, id) ? "x" : "");
-  }
-  for (const replication::Answer& answer : question.answers) {
-    text += "; node" + std::to_string(answer.from) + " strip " + std::to_string(answer.strip);
-    for (const Version version : answer.earlier) text += " " + text_of(version);
-    text += " " + text_of(answer.version) + (answer.incomplete ? " incomplete" : "") +
-            (answer.interrupted ? " interrupted" : "") + (answer.declared_lost ? " lost" : "") +
-            (answer.blind_through != 0 ? " blind through " + std::to_string(answer.blind_through) : "");
-  }
-  return text;
-}
-
 class Life {
  public:
   Life(const Plan& plan, Random& random, Report& report, TraceSink* sink)
@@ -73,16 +50,6 @@ class Life {
   }
 
  private:
-  // A later winner is this version, or was written over it afterwards.
-  struct Promise {
-    Version version;
-    std::size_t writes_before = 0;
-  };
-  struct Write {
-    Version previous;
-    std::size_t number = 0;
-  };
-
   bool one_in(std::uint64_t bound) { return random_.below(bound) == 0; }
   NodeId pick() { return all_.ring[random_.below(all_.ring.size())]; }
   Copy& copy_at(NodeId id) { return all_.nodes.at(id).copy; }
@@ -94,11 +61,6 @@ class Life {
   bool is_cut_off() { return one_in(haste_); }
   void trace(const char* what, NodeId id = 0) const {
     if (sink_) sink_->line(all_.log_index, id != 0 ? "node" + std::to_string(id) : "owner", what);
-  }
-  void expect(bool holds, Outcome outcome, const char* otherwise) {
-    if (holds || report_.outcome != Outcome::ok) return;
-    report_.outcome = outcome;
-    report_.what = otherwise;
   }
   Redundancy draw_redundancy() {
     constexpr std::array codes{Redundancy{2, 1}, Redundancy{2, 1}, Redundancy{2, 2}, Redundancy{3, 2}};
@@ -130,7 +92,7 @@ class Life {
       node.copy = node.synced = node.applied;
       node.journal_lost_at = all_.log_index;
       node.up = false;
-      take(holders_, id);
+      checker_.on_copy_lost(id);
     } else if (one_in(2)) {
       stop(id);
     } else {
@@ -150,7 +112,7 @@ class Life {
     node.up = false;
     if (!plan_.power || one_in(3)) return;
     trace("loses power", id);
-    if (std::exchange(node.copy, node.synced) != node.synced) take(holders_, id);
+    if (std::exchange(node.copy, node.synced) != node.synced) checker_.on_copy_lost(id);
   }
 
   void lose_drive(NodeId id) {
@@ -159,7 +121,7 @@ class Life {
     node.copy = node.synced = node.applied = {};
     node.misses_drive = true;
     node.drive_lost_at = all_.log_index;
-    take(holders_, id);
+    checker_.on_copy_lost(id);
   }
 
   // Most replicas are declared lost, or their drives. The absent nodes return.
@@ -184,7 +146,7 @@ class Life {
     all_.nodes.at(id).up = false;
     all_.nodes.at(id).declared_lost = true;
     all_.declared_at = all_.log_index + 1;
-    take(holders_, id);
+    checker_.on_copy_lost(id);
     const NodeId successor = all_.nodes.size() + 1;
     all_.nodes[successor] = {};
     *std::ranges::find(all_.ring, id) = successor;
@@ -192,31 +154,26 @@ class Life {
 
   // --- A peered object
 
-  void promise() {
-    acknowledged_ = {*ready_, writes_.size()};
-    holders_ = writers_;
-  }
-
   // If it is cut off, it reaches only some replicas.
   void write() {
     const Version previous = *std::exchange(ready_, {});
     const Version version{Version::generation_of(all_.log_index, round_), previous.sequence + 1};
-    writes_[version] = {previous, writes_.size()};
+    checker_.on_write(version, previous);
     const bool completes = !is_cut_off();
     trace(completes ? "writes" : "begins a write");
     for (const NodeId id : writers_) {
       Copy& copy = copy_at(id);
       if (!completes && one_in(2)) continue;
       if (previous == Version{}) copy = {.strip = strips_[id]};
-      expect(copy.holds(previous) && copy.newest() == previous && copy.strip == strips_[id], Outcome::safety,
-             "a replica stays in use although it differs from the winner");
+      checker_.expect(copy.holds(previous) && copy.newest() == previous && copy.strip == strips_[id], Outcome::safety,
+                      "a replica stays in use although it differs from the winner");
       copy.versions.push_back(version);
       if (!plan_.coded) copy.commit(version);
     }
     if (completes) {
       ++report_.operations;
       ready_ = version;
-      promise();
+      checker_.on_served(*ready_, writers_);
     } else if (one_in(2)) {
       stop(writers_[random_.below(writers_.size())]);
       begin_period();
@@ -226,42 +183,12 @@ class Life {
   void flush() {
     trace("flushes");
     for (const NodeId id : writers_) sync(id);
-    flushed_ = acknowledged_;
+    checker_.on_flushed();
     for (const NodeId id : writers_)
       if (copy_at(id).holds(*ready_) && !is_cut_off()) copy_at(id).commit(*ready_);
   }
 
   // --- Peering
-
-  [[nodiscard]] bool keeps(Version winner, const Promise& promise) const {
-    for (; winner != promise.version; winner = writes_.at(winner).previous)
-      if (winner == Version{} || writes_.at(winner).number < promise.writes_before) return false;
-    return true;
-  }
-
-  void judge_wait() {
-    const auto has_replied = [&](const Node& node) {
-      return node.declared_lost || (node.up && !node.misses_drive && node.journal_lost_at < all_.forced_at);
-    };
-    const auto is_intact = [](const Node& node) {
-      return node.up && node.drive_lost_at + node.journal_lost_at == 0 && !node.copy.incomplete;
-    };
-    expect(!all_.all_replicas_since(0, has_replied), Outcome::liveness, "peering waits although nobody is awaited");
-    const bool is_held = acknowledged_ && holders_.size() >= all_.redundancy.data;
-    expect(!is_held || !all_.all_replicas_since(acknowledged_->version.log_index(), is_intact), Outcome::liveness,
-           "peering waits for replicas from before the last write");
-  }
-
-  void judge_decision(const Question& question, const Verdict& verdict) {
-    if (verdict.doubted || verdict.outcome == Verdict::Outcome::given_up) {
-      expect(all_.declared_at != 0, Outcome::durability, "peering gives data up although no loss was declared");
-      flushed_ = acknowledged_ = std::nullopt;
-    }
-    if (question.patience_over || holders_.size() < all_.redundancy.data) acknowledged_ = flushed_;
-    expect(!flushed_ || keeps(verdict.winner, *flushed_), Outcome::durability, "peering undoes what was flushed");
-    expect(!acknowledged_ || keeps(verdict.winner, *acknowledged_), Outcome::durability,
-           "peering undoes what was acknowledged, although enough replicas hold it");
-  }
 
   void peer() {
     Question question = all_.question();
@@ -271,12 +198,13 @@ class Life {
     const bool superseded = replication::drop_superseded(question);
     Verdict verdict = judge(question);
     if (verdict.outcome != Verdict::Outcome::decided && verdict.outcome != Verdict::Outcome::given_up)
-      return judge_wait();
-    if (verdict.outcome == Verdict::Outcome::given_up)
-      verdict = {.outcome = verdict.outcome, .winner = {}, .laggards = {}, .strips = {}, .holders = {}};
-    if (verdict.outcome == Verdict::Outcome::given_up && plan_.coded) verdict.strips = assign_strips(question, {});
+      return checker_.judge_wait();
+    if (verdict.outcome == Verdict::Outcome::given_up) {  // the object begins anew
+      verdict.winner = {};
+      if (plan_.coded) verdict.strips = assign_strips(question, {});
+    }
     if (sink_) trace(("chooses " + text_of(verdict.winner) + (verdict.doubted ? ", doubted" : "")).c_str());
-    judge_decision(question, verdict);
+    checker_.judge_decision(question, verdict);
     ++round_;
     writers_ = question.acting;
     for (std::size_t i = 0; i < writers_.size(); ++i) strips_[writers_[i]] = plan_.coded ? verdict.strips[i] : 0;
@@ -287,9 +215,9 @@ class Life {
     const auto misses_drive = [](const auto& answer) { return answer.incomplete && answer.blind_through != 0; };
     if (!scans && (!is_final || std::ranges::any_of(question.answers, misses_drive))) write();
     if (!ready_) return;
-    expect(std::ranges::none_of(writers_, [&](NodeId id) { return copy_at(id).incomplete; }), Outcome::liveness,
-           "an incomplete copy stays although there is space");
-    promise();
+    checker_.expect(std::ranges::none_of(writers_, [&](NodeId id) { return copy_at(id).incomplete; }),
+                    Outcome::liveness, "an incomplete copy stays although there is space");
+    checker_.on_served(*ready_, writers_);
     if (scans || question.patience_over) flush();
     if (scans) all_.mark_clean();
   }
@@ -324,11 +252,12 @@ class Life {
   bool copy_to_laggards(const Verdict& verdict) {
     for (const NodeId id : verdict.laggards) {
       const ActingSet sources = plan_.coded ? verdict.holders : ActingSet{verdict.source};
-      expect(std::ranges::count_if(sources, [&](NodeId each) { return copy_at(each).holds(verdict.winner); }) >=
-                 all_.redundancy.data,
-             Outcome::safety, "the sources of a copy do not have the winner");
+      checker_.expect(
+          std::ranges::count_if(sources, [&](NodeId each) { return copy_at(each).holds(verdict.winner); }) >=
+              all_.redundancy.data,
+          Outcome::safety, "the sources of a copy do not have the winner");
       Copy& copy = copy_at(id);
-      take(holders_, id);
+      checker_.on_copy_lost(id);
       if (plan_.full && writers_.size() > all_.redundancy.data && one_in(3)) {
         exclude(id);
         continue;
@@ -363,15 +292,12 @@ class Life {
   const std::uint64_t haste_ = 3 + random_.below(10);
   const Redundancy redundancy_ = draw_redundancy();
   Replicas all_{redundancy_, redundancy_.size() + random_.below(plan_.moves ? 3 : 1)};
+  Checker checker_{all_, report_};
   // The owner:
   std::optional<Version> ready_;
   std::uint32_t round_ = 0;
   ActingSet writers_;
   std::map<NodeId, std::uint8_t> strips_;
-  // The checker:
-  std::map<Version, Write> writes_;
-  std::optional<Promise> flushed_, acknowledged_;
-  ActingSet holders_;  // of what was acknowledged
 };
 
 }  // namespace lives
