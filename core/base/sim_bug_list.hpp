@@ -191,6 +191,7 @@
   X(remains_replace_remains, "after a second loss, the newer remains replace those that can fill the first")          \
   X(trust_taken_back_drive, "a drive that was taken back counts as current before its copies are compared")           \
   X(trimmed_copy_fills, "a node that missed a trim brings the object back, and that ends the loss")                   \
+  X(merge_names_trimmed_object, "a doubted index names an object again although it has a later tombstone")            \
   X(await_unknown_node, "an object that never existed stays lost although all nodes are back")                        \
   X(index_returns_to_holes, "an index that returns before its object hides the snapshot's blocks")                    \
   X(returned_trim_is_ignored, "a trim that only an older copy of the index knows stays undone")                       \

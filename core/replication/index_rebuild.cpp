@@ -56,7 +56,7 @@ ActingSet IndexRebuild::next_step() {
   while (next_ < listed_end_ && !blocked_) {
     ActingSet holders;
     std::uint32_t strips = 0;
-    if (const auto at = listed_.find(oid()); at != listed_.end())
+    if (const auto at = listed_.find(oid()); at != listed_.end() && !was_trimmed())
       for (const peer::StripAt& copy : at->second) {
         if (!member_set::contains(holders, copy.member)) holders.push_back(copy.member);
         strips |= 1u << copy.strip;
@@ -82,6 +82,7 @@ ActingSet IndexRebuild::next_step() {
 
 ActingSet IndexRebuild::begin_listing() {
   listed_.clear();
+  newest_.clear();
   in_place_.clear();
   older_begin_ = UINT64_MAX;
   probing_ = possible_.next(next_).transform([&](std::uint32_t object) { return object >= end_; }).value_or(true);
@@ -128,6 +129,7 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
   const Slice bytes = joined(reply.payload, context_.pool);
   if (reading_) {
     older_entries_ = reply.status == Status::ok ? bytes.text() : "";
+    older_version_ = reply.version;
     return reply.status != Status::stale && reply.status != Status::busy && reply.status != Status::unavailable;
   }
   if (mapping_) {
@@ -146,6 +148,7 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
     if (object.strip > peer::max_strips || (object.version != Version{} && object.version.log_index() < created))
       continue;
     listed_[object.oid].push_back({from, object.strip});
+    newest_[object.oid] = std::max(newest_[object.oid], object.version);
     if (!is_leftover(from, object.oid, object.version)) in_place_.insert(object.oid);
   }
   return true;
@@ -155,6 +158,12 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
 bool IndexRebuild::is_leftover(NodeId node, Oid object, Version version) const {
   const Period clean = periods_of(context_.state, context_.placement, object, context_.data_redundancy.size()).front();
   return version != Version{} && version.log_index() < clean.log_index && !member_set::contains(clean.acting, node);
+}
+
+// The older index has a tombstone, and all listed copies are from before it: their nodes have missed the trim.
+bool IndexRebuild::was_trimmed() const {
+  return older_entry() == IndexEntry{IndexEntry::Kind::tombstone} &&
+         newest_.at(oid()).log_index() < older_version_.log_index() && !SD_BUG(merge_names_trimmed_object);
 }
 
 // Only the lost entry knew of an earlier loss, and peering would take the object for one that was never written.

@@ -36,6 +36,7 @@ class IndexRebuild {
   bool needs_strip_maps() const;
   std::optional<IndexEntry> older_entry() const;
   bool is_leftover(NodeId node, Oid object, Version version) const;
+  bool was_trimmed() const;
   bool forgets_loss(const std::optional<IndexEntry>& older) const;
   Question question_of_lists() const;
   void add_own(const std::optional<IndexEntry>& older);
@@ -52,8 +53,10 @@ class IndexRebuild {
   bool reading_ = false;           // the step reads the older index from `next_` to `listed_end_`
   std::uint64_t older_begin_ = 0;  // the data object with which `older_entries_` begins
   std::string older_entries_;      // empty: they cannot be read
+  Version older_version_;
   cluster::LossRanges losses_;
   std::map<Oid, std::vector<peer::StripAt>> listed_;
+  std::map<Oid, Version> newest_;      // of those copies
   std::set<Oid> in_place_;             // of those, the ones with a copy that is no leftover
   std::map<NodeId, Answer> unlisted_;  // what each node would reply about an object that it has not listed
   bool mapping_ = false;               // the step asks for the blocks of the strips of `next_`

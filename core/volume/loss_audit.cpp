@@ -250,10 +250,12 @@ void LossAudit::add_returned_trims(Examination::Task& task) const {
   if (!pass_->index.reader || SD_BUG(returned_trim_is_ignored)) return;
   for (const Remains& each : pass_->index.reader->remains()) {
     const std::optional<IndexEntry> entry = entry_in({}, {&each, 1}, task.index, false);
-    if (!entry || entry->doubted || (entry->kind != Kind::tombstone && entry->kind != Kind::own)) continue;
-    if (!task.returned || (task.returned->kind == Kind::none && task.returned->doubted))
-      task.returned = {entry->kind, entry->missing, true};
-    task.returned->missing &= entry->missing;
+    if (!entry || entry->doubted || entry->kind == Kind::lost) continue;
+    const bool says_nothing =
+        !task.returned ||
+        (task.returned->doubted && (task.returned->kind == Kind::none || task.returned->kind == Kind::lost));
+    if (says_nothing) task.returned = {entry->kind, entry->missing, true};
+    if (entry->kind != Kind::none) task.returned->missing &= entry->missing;
     if (entry->kind == Kind::tombstone)
       task.trimmed_before = std::max(task.trimmed_before, {Version::generation_of(each.version.log_index(), 0), 0});
   }

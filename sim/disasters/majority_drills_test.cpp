@@ -38,6 +38,29 @@ TEST(LostMajority, ANodeThatWasAwayDoesNotBringBackTrimmedObjects) {
   });
 }
 
+// That node is back before the index is merged with the lists.
+TEST(LostMajority, TheSurvivingIndexNamesNoTrimmedObjectAgain) {
+  expect_only_with_bug(SimBug::merge_names_trimmed_object, [] {
+    Drill drill({.nodes = 5, .copies = 3});
+    drill.write({0});
+    const MachineId founder = drill.index_holder(), away = (founder + 1) % 5;
+    drill.kill({away});
+    drill.trim_and_flush();
+    drill.await_removal_of_data();
+    const Nodes lost = {(founder + 2) % 5, (founder + 3) % 5, (founder + 4) % 5};
+    drill.kill(lost);
+    drill.kill({founder});
+    drill.start({founder, away});
+    drill.replace_log(founder);
+    drill.declare(lost);
+    drill.rest();
+    drill.start(lost);
+    drill.rest();
+    drill.expect_right({0});
+    return drill.result();
+  });
+}
+
 // Likewise with two copies, so that the index is lost whole, and has no version to compare the objects with.
 TEST(LostMajority, ANodeThatWasAwayEndsNoLossWithTrimmedObjects) {
   expect_only_with_bug(SimBug::absent_node_undoes_trim, []() -> std::string {
