@@ -7,8 +7,8 @@
 namespace sd::sim::store {
 
 using Row = Switch<Plan>;
-constexpr std::array rows{Row{"extents", &Plan::extents, 35}, Row{"full", &Plan::full, 30},
-                          Row{"grows", &Plan::grows, 30}, Row{"stray_writes", &Plan::stray_writes, 20},
+constexpr std::array rows{Row{"extents", &Plan::extents, 35}, Row{"full", &Plan::full, 40},
+                          Row{"grows", &Plan::grows, 50}, Row{"stray_writes", &Plan::stray_writes, 20},
                           Row{"short_life", &Plan::short_life, 75}};
 constexpr Switches<Plan> switches{rows};
 

@@ -1,6 +1,6 @@
 #include "sim/store/short_life.hpp"
 
-#include "core/store/journal.hpp"
+#include "core/base/runs.hpp"
 
 namespace sd::sim::store {
 
@@ -64,9 +64,26 @@ std::size_t ShortLife::count_files() const {
   return files;
 }
 
+std::optional<journal::Super> ShortLife::superblock() const {
+  if (!bench_.disk.exists({FileKind::journal})) return {};
+  const std::span<const std::byte> bytes = bench_.disk.view({FileKind::journal});
+  return journal::decode_super(bytes.first(std::min<std::size_t>(bytes.size(), journal::area_offset)));
+}
+
+void ShortLife::check_write(const DiskOp& op) {
+  if (op.file.kind == FileKind::extents && writes_ == 0 && !is_zero(op.slices.front().bytes()) && !superblock())
+    fail("durability: the extent file gets data before any superblock");
+  if (op.file.kind != FileKind::journal || op.offset >= journal::area_offset) return;
+  std::vector<std::byte> bytes(op.offset);
+  std::ranges::copy(op.slices.front().bytes(), std::back_inserter(bytes));
+  if (const auto super = journal::decode_super(bytes); super && super->placed_sequence < confirmed_)
+    fail("durability: a superblock takes back the confirmation of direct writes");
+}
+
 Status ShortLife::on_operation(const DiskOp& op) {
   if (op.kind == DiskOp::Kind::sync && good_syncs_ && (*good_syncs_)-- == 0) return Status::io_error;
   if (op.kind != DiskOp::Kind::write) return Status::ok;
+  check_write(op);
   if (op.file.kind == FileKind::journal && op.offset >= journal::area_offset) batches_.push_back(op.offset);
   const bool is_of_object = op.file.kind == FileKind::object || op.file.kind == FileKind::object_meta;
   return is_of_object && !bench_.disk.exists(op.file) && count_files() >= most_files_ ? Status::no_space : Status::ok;
@@ -117,6 +134,9 @@ void ShortLife::crash(bool power) {
   bench_.crash(power);
   bench_.notices.clear();
   good_syncs_.reset();
+  // With a low limit, replay writes back after each batch. That needs space for new files.
+  bench_.options().max_dirty_bytes =
+      most_files_ == SIZE_MAX && below(3) == 0 ? block_size : StoreOptions{}.max_dirty_bytes;
 }
 
 // Some attempts are interrupted.
@@ -130,6 +150,7 @@ void ShortLife::open() {
   }
   bench_.start();
   if (!bench_.store->ready()) fail("the store did not open: " + (bench_.notices.empty() ? "" : bench_.notices.back()));
+  if (const auto super = superblock()) confirmed_ = super->placed_sequence;
 }
 
 void ShortLife::restart() {
@@ -203,6 +224,7 @@ void ShortLife::damage_at_rest() {
   }
   bench_.disk.durability.disable();
   most_files_ = SIZE_MAX;
+  confirmed_ = 0;
   bench_.start();
   if (bench_.notices.empty()) verify();
 }
@@ -247,6 +269,8 @@ void ShortLife::change(std::uint32_t index, bool removes) {
     history.push_back(version);
   else if (reply->status != Status::no_space || !plan_.full)
     fail("an update fails: " + std::string(to_string(reply->status)));
+  else if (plan_.grows && below(2) == 0)
+    grow(false);
 }
 
 bool ShortLife::flush() {

@@ -6,8 +6,12 @@
 // - A list names every object, and no version but the present one.
 // - A store that has lost flushed writes to a damaged journal or to deleted files says so when it opens. The
 //   files are deleted only after a checkpoint, and the journal is damaged only if it is at most half full.
+// - A new store writes only zeros to its extent file until it has a superblock.
+// - No superblock takes back the direct writes that were confirmed when the store last opened. A replay may have
+//   overwritten their data, so they cannot be checked again.
 // - StoreDurability holds at every step, also while the drive has no space for new files.
 #pragma once
+#include "core/store/journal.hpp"
 #include "core/store/testing/store_bench.hpp"
 #include "sim/store/run.hpp"
 
@@ -36,7 +40,9 @@ class ShortLife {
   void note(const std::string& text) const;
   Slice data_of(std::uint32_t index, Version version);
   Status on_operation(const DiskOp& op);
+  void check_write(const DiskOp& op);
   [[nodiscard]] std::size_t count_files() const;
+  [[nodiscard]] std::optional<journal::Super> superblock() const;
 
   bool step();
   void take_steps(std::uint32_t steps);
@@ -58,6 +64,7 @@ class ShortLife {
   testing::StoreBench bench_;
   std::vector<Object> objects_;
   std::uint64_t writes_ = 0;
+  std::uint64_t confirmed_ = 0;  // the number of a batch
   std::size_t most_files_ = SIZE_MAX;
   std::optional<std::uint32_t> good_syncs_;  // before one fails
   std::vector<std::uint64_t> batches_;       // where they were written
