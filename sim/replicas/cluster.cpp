@@ -59,12 +59,12 @@ void Cluster::repeat_old_message() {
   in_flight_.push_back(old_[old_.size() - 1 - context_.below(1 + context_.below(old_.size()))]);
 }
 
-// An earlier request for the same copy follows this one.
+// Earlier requests of other kinds for the same copy follow this one.
 void Cluster::repeat_after(NodeId to, const Request& request) {
   for (const Packet& packet : old_)
-    if (const auto& old = std::get<Request>(packet.message); packet.to == to && old.vid == request.vid &&
-                                                             old.generation == request.generation &&
-                                                             context_.one_in(is_change(old) ? 4 : 2))
+    if (const auto& old = std::get<Request>(packet.message);
+        packet.to == to && old.vid == request.vid && old.op != request.op && old.generation == request.generation &&
+        context_.one_in(is_change(old) ? 4 : 2))
       in_flight_.emplace_back(packet).due = context_.hash.steps() + context_.below(80);
 }
 
@@ -143,6 +143,7 @@ void Cluster::settle(Host& at) {
     }
     blocks.on_fetch(at.id(), request);
     context_.fail(space_[at.id() - 1].check_fetch(request));
+    context_.fail(check_fetch(model.copy(request.vid, at.id()), request));
     post({at.id(), to, request});
     if (request.op == Op::fetch_info) after_fetch_info(to, request);
   }
@@ -165,6 +166,9 @@ void Cluster::on_reply(Host& at, NodeId to, Reply&& reply, const Reports& report
                     text_of(arrival.request));
   model.on_replied(arrival, reply);
   if (arrival.request.op == Op::pull) space_[at.id() - 1].on_pull_ended(reply.vid);
+  // An exclusion must hold against late requests, and a refused removal must not open the way for others.
+  if (arrival.request.op == (reply.status == Status::ok ? Op::exclude : Op::collect) && !context_.calm)
+    repeat_after(at.id(), arrival.request);
   reply.id = arrival.request.id;
   post({at.id(), to, std::move(reply)});
 }

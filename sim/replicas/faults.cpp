@@ -16,6 +16,7 @@ Faults::Faults(Context& context, Cluster& cluster) : context_(context), cluster_
   add(plan.rot, 1, &Faults::fail_reads);
   add(plan.crashes, 2, &Faults::crash);
   add(plan.lost_metadata, 2, &Faults::damage_metadata);
+  add(plan.lost_metadata, 2, &Faults::decay_metadata);
   add(plan.lost_writes, 2, &Faults::lose_writes);
   add(plan.lost_drives, 1, &Faults::lose_drive);
   for (Host& at : cluster.hosts) at.files().inject = [this, &at](const DiskOp& op) { return on_read(at, op); };
@@ -99,7 +100,27 @@ void Faults::damage(Host& at, Vid vid) {
 
 void Faults::fail_reads(Host& at) { failing_reads_[at.id() - 1] = 1 + context_.below(6); }
 
+void Faults::destroy_metadata(Host& at, FileId file) {
+  const Oid oid{file.id};
+  if (!at.files().exists(file) || oid.is_remains()) return;
+  context_.trace(at.name(), [&] { return "damage in the metadata of vdi " + std::to_string(oid.vid()); });
+  cluster_.model.copy(oid.vid(), at.id()).lost_metadata = true;
+  for (std::size_t offset = 0; offset < at.files().view(file).size(); offset += limits::block_size)
+    at.files().flip_bit(file, offset + 16 + context_.below(64));
+}
+
+// While the node runs, and between two reads, so that one job sees both states.
+void Faults::decay_metadata(Host& at) { decaying_[at.id() - 1] = FileId{}; }
+
+void Faults::on_metadata_read(Host& at, FileId file) {
+  std::optional<FileId>& last = decaying_[at.id() - 1];
+  if (!last || std::exchange(*last, file) != file || (context_.plan.drives && !at.disks().mover().moving())) return;
+  last.reset();
+  destroy_metadata(at, file);
+}
+
 Status Faults::on_read(Host& at, const DiskOp& op) {
+  if (op.kind == DiskOp::Kind::read && op.file.kind == FileKind::object_meta) on_metadata_read(at, op.file);
   std::uint32_t& left = failing_reads_[at.id() - 1];
   if (left == 0 || op.kind != DiskOp::Kind::read || op.file.kind != FileKind::object || !at.files().exists(op.file) ||
       Oid{op.file.id}.is_remains())
@@ -162,14 +183,7 @@ void Faults::damage_metadata(Host& at) {
   }
   restart(at, context_.one_in(2), [&] {
     const Vid vid = context_.some_vdi();
-    for (const std::uint8_t drive : at.drives()) {
-      const FileId file = file_of(FileKind::object_meta, vid, at, drive);
-      if (!at.files().exists(file)) continue;
-      context_.trace(at.name(), [&] { return "damage in the metadata of vdi " + std::to_string(vid); });
-      cluster_.model.copy(vid, at.id()).lost_metadata = true;
-      for (std::size_t offset = 0; offset < at.files().view(file).size(); offset += limits::block_size)
-        at.files().flip_bit(file, offset + 16 + context_.below(64));
-    }
+    for (const std::uint8_t drive : at.drives()) destroy_metadata(at, file_of(FileKind::object_meta, vid, at, drive));
   });
 }
 

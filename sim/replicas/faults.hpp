@@ -20,6 +20,8 @@ class Faults {
   Status on_read(Host& at, const DiskOp& op);
   void note_damage(Host& at, FileId file, std::uint32_t block);
   void damage(Host& at, Vid vid);
+  void destroy_metadata(Host& at, FileId file);
+  void on_metadata_read(Host& at, FileId file);
   void damage_source(const Request& pull);
   void restart(Host& at, bool power, const std::function<void()>& meanwhile);
 
@@ -32,6 +34,7 @@ class Faults {
   void fail_reads(Host& at);
   void crash(Host& at);
   void damage_metadata(Host& at);
+  void decay_metadata(Host& at);
   void lose_writes(Host& at);
   void lose_drive(Host& at);
 
@@ -46,6 +49,7 @@ class Faults {
   std::vector<Fault> faults_;  // the likely ones several times
   std::array<Records, max_nodes> records_;
   std::array<std::uint32_t, max_nodes> failing_reads_{};
+  std::array<std::optional<FileId>, max_nodes> decaying_;  // the metadata that were read last; empty: none decay
 };
 
 }  // namespace sd::sim::replicas

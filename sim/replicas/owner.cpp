@@ -64,7 +64,7 @@ void Owner::on_reply(NodeId from, const Reply& reply) {
   if (op == Op::write || op == Op::zero || op == Op::settle) peer.is_current = peer.is_current && is_ok;
   if (op == Op::pull && is_ok) {
     peer.is_current = true;
-    peer.is_pulled = false;
+    peer.is_pulled = peer.is_removed = false;
     pulled_ = from;
   }
   has_seen_damage_ = has_seen_damage_ || reply.damaged != 0;
@@ -214,7 +214,9 @@ void Owner::catch_up(NodeId node) {
   // Only a new round keeps a late first write from replacing an incomplete copy.
   if (has_written_) return this->peer();
   if (context_.plan.coded && committed_ != head_) return commit();
-  if (context_.plan.level < reserve_level || !context_.one_in(peer.is_pulled ? 2 : 6)) return pull(node);
+  if (context_.plan.removals && context_.one_in(5)) return remove(node);
+  const bool has_tried = peer.is_pulled || peer.is_removed;
+  if (context_.plan.level < reserve_level || !context_.one_in(has_tried ? 2 : 6)) return pull(node);
   if (context_.one_in(2)) pull(node);  // and it does not wait for that
   copied_ = head_;
   peer.excluded = head_;
@@ -272,6 +274,7 @@ void Owner::remove(NodeId node) {
   Request removal = request(Op::collect, node);
   removal.version = head_;
   removal.previous = next_round();
+  peers_[node - 1].is_removed = true;
   for (NodeId each = 1; each <= context_.nodes(); ++each)
     if (each == node || is_everywhere) send(each, removal);
   phase_ = Phase::unpeered;

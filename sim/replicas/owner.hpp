@@ -34,7 +34,8 @@ class Owner {
     bool is_current = false;  // it has `head_`, or has been sent it
     bool can_move = false;    // as the last query found it: absent, or complete with nothing pending
     bool is_complete = false;
-    bool is_pulled = false;  // a pull was sent, and has not succeeded
+    bool is_pulled = false;   // a pull was sent, and has not succeeded
+    bool is_removed = false;  // since its last pull
     Version reported, excluded;
   };
   struct Waiting {

@@ -88,6 +88,11 @@ std::string_view check_losses(const Context& context, Model& model, const Arriva
   return {};
 }
 
+std::string_view check_fetch(const Copy& copy, const Request& fetch) {
+  const bool is_excluded = fetch.version != Version{} && fetch.version <= copy.excluded;
+  return is_excluded ? "a replica copies a version after which it is excluded" : "";
+}
+
 std::string_view check_reports(const Context& context, Model& model, const Arrival& arrival, const Reply& reply,
                                const Reports& reports) {
   if (context.plan.shards) return {};

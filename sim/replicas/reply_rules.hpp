@@ -19,6 +19,9 @@ std::string_view check_versions(const Context& context, Model& model, const Arri
 // - A lost drive casts no doubt on objects that have been clean since.
 std::string_view check_losses(const Context& context, Model& model, const Arrival& arrival, const Reply& reply);
 
+// An excluded replica does not begin to copy a version that lacks the later writes.
+std::string_view check_fetch(const Copy& copy, const Request& fetch);
+
 // What a replica has told the owner in the step of a reply.
 struct Reports {
   std::vector<Request> sent;
