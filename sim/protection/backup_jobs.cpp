@@ -49,7 +49,7 @@ void BackupJobs::strike() {
 // --- Running jobs
 
 void BackupJobs::poll_later(MachineId node) {
-  context_.after(milliseconds(300), [this, node] { poll(node); });
+  context_.after(milliseconds(context_.plan.dense ? 100 : 300), [this, node] { poll(node); });
 }
 
 bool BackupJobs::is_alive(MachineId node) const {
@@ -106,9 +106,11 @@ void BackupJobs::end_attempt(const backup::JobOutcome& outcome) {
     checker_.on_backup_removed(job.schedule, job.run);
     if (archive_->has(job.run)) site_.fail("backup " + job.tag + " counts as removed and is in the bucket");
   }
-  // Damage during a job excuses its result, so some comes between jobs.
-  if (only_evident_ && !context_.healed && outcome.error.empty())
-    for (std::uint64_t left = context_.below(4); left > 0; --left) strike();
+  // Damage during a job excuses its result, so some comes between jobs. The next job follows at once.
+  if (only_evident_ && !context_.healed && !job.removal && outcome.error.empty()) {
+    for (std::uint64_t left = 1 + context_.below(2); left > 0; --left) strike();
+    site_.order("run " + job.schedule, client::ScheduleRunNow{job.schedule});
+  }
   report(attempt.node, job, outcome);
 }
 

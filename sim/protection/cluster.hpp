@@ -42,6 +42,8 @@ class Cluster final : Watcher, TraceSink {
   LogFollower log;
   Caller caller;
   std::vector<std::function<void()>> power_observers;  // called when all nodes lose power
+  std::vector<std::function<void()>> snag_observers;   // called when a request of its mirror agent is held back
+  Time snagged_until = 0;
   Losses losses;
 
  private:

@@ -7,18 +7,21 @@ namespace sd::sim::protection {
 
 void CopyDamage::begin() {
   if (!context_.plan.damage) return;
-  spares_unsent_ = context_.one_in(3);
-  context_.repeat(seconds(1), [this] { strike(*context_.any_of(sites_)); });
+  spares_unsent_ = context_.one_in(2);
+  // A damaged source holds up the slow repairs of a target with an erasure code or a conversion.
+  const bool spares_first = (context_.plan.coded || context_.plan.conversions) && !context_.one_in(4);
+  context_.repeat(seconds(1), [this, spares_first] { strike(spares_first ? *sites_[1] : *context_.any_of(sites_)); });
   if (!context_.plan.dense) return;
   for (Cluster* site : sites_)
     site->log.observers.emplace_back([this, site](const Transition& change) { strike_cut(*site, change); });
 }
 
-// The last cut of a demotion is sent at once, so damage at a random time seldom meets it.
+// The last cut of a demotion is sent at once, so damage at a random time seldom meets it. Likewise for a snapshot that
+// overtakes a repair.
 void CopyDamage::strike_cut(Cluster& site, const Transition& change) {
   const cluster::Mirror* mirror = mirror_in(change.after);
   if (context_.healed || !mirror || !mirror->sends()) return;
-  if (mirror->role == cluster::MirrorRole::primary) return;
+  if (mirror->role == cluster::MirrorRole::primary && context_.now > site.snagged_until) return;
   for (const auto& [vid, entry] : change.after.vdis) {
     const cluster::Vdi* before = change.before.find(vid);
     if (!entry.sealed || !before || before->sealed || !entry.is_snapshot() || !has_member(*mirror, entry.name))
@@ -44,15 +47,21 @@ void CopyDamage::strike(Cluster& site) {
     if (each->sealed) chain.push_back(each);
   if (chain.empty()) return;
   if (context_.one_in(2)) chain = {context_.any_of(chain)};
-  const auto block = static_cast<std::uint32_t>(context_.below(region_blocks));
+  auto block = static_cast<std::uint32_t>(context_.below(region_blocks));
+  // The VDI ends inside its last stripe.
+  const bool is_coded = chain.front()->policy != 0;
+  if (is_coded && !context_.plan.resizes && context_.one_in(2)) block = limits::blocks_per_chunk + block;
   for (const cluster::Vdi* entry : chain) destroy(site, *entry, block);
-  if (context_.one_in(2))
+  if (!context_.one_in(4))
     site.order("read " + name, client::VdiRead{name, std::uint64_t{block} * limits::block_size, limits::block_size});
 }
 
 void CopyDamage::destroy(Cluster& site, const cluster::Vdi& entry, std::uint32_t block) {
   const Oid object = Oid::data(entry.vid, 0);
-  const std::uint64_t offset = std::uint64_t{block} * limits::block_size + context_.below(limits::block_size);
+  // With an erasure code, it is in the first strip of its stripe, and the whole row is hit.
+  const std::uint32_t strips = entry.redundancy(object).data, rows = limits::blocks_per_chunk / strips;
+  const std::uint64_t row = block / limits::blocks_per_chunk * rows + block % limits::blocks_per_chunk;
+  const std::uint64_t offset = row * limits::block_size + context_.below(limits::block_size);
   bool struck = false;
   for (const auto& node : site.world.nodes)
     for (const FileId& file : node->disk.files())
@@ -60,10 +69,9 @@ void CopyDamage::destroy(Cluster& site, const cluster::Vdi& entry, std::uint32_t
   if (!struck) return;
   site.world.trace("faults", "block " + std::to_string(block) + " of entry " + std::to_string(entry.vid) +
                                  " is damaged in all copies");
-  // With an erasure code, that was a row of the first stripe.
-  const std::uint32_t strips = entry.redundancy(object).data;
   for (std::uint32_t strip = 0; strip < strips; ++strip)
-    site.losses.add(site.state(), entry.vid, block + strip * (limits::chunk_size / limits::block_size / strips));
+    if (const std::uint32_t lost = block + strip * rows; std::uint64_t{lost} * limits::block_size < entry.size)
+      site.losses.add(site.state(), entry.vid, lost);
   context_.count(site.mirror()->sends() ? Count::originals_damaged : Count::copies_damaged);
 }
 

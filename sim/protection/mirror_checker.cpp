@@ -57,16 +57,28 @@ void MirrorChecker::on_transition(const Transition& change, Side& side, Side& pe
     if (last_forced_ == 0) side.site->fail("a split brain is reported although no promotion was forced");
     context_.count(Count::split_brains_detected);
   }
-  if (after->transfer.ticket != before->transfer.ticket && after->transfer.ticket != 0) {
-    side.disturbed = after->transfer.index == before->transfer.index;
-    if (after->transfer.progress.objects > 0) context_.count(Count::transfers_resumed);
+  follow_transfer(change, side);
+  const bool switches = after->current != before->current || !change.made.empty();
+  if (change.did<cluster::AdvanceTransfer>() && switches) on_switch(change, side, peer);
+}
+
+void MirrorChecker::follow_transfer(const Transition& change, Side& side) {
+  const cluster::MirrorTransfer &before = mirror_in(change.before)->transfer,
+                                &after = mirror_in(change.after)->transfer;
+  if (after.ticket != before.ticket && after.ticket != 0) {
+    side.disturbed = after.index == before.index;
+    side.seeded_until = after.seeded_until;
+    if (after.progress.objects > 0) context_.count(Count::transfers_resumed);
   }
-  if (after->transfer.seeded_until > before->transfer.seeded_until) {
+  if (after.seeded_until > before.seeded_until) {
     side.disturbed = true;  // it also sends what the other VDI has changed
     context_.count(Count::copies_seeded);
   }
-  const bool switches = after->current != before->current || !change.made.empty();
-  if (change.did<cluster::AdvanceTransfer>() && switches) on_switch(change, side, peer);
+  if (const auto* seed = change.did<cluster::SeedTransfer>(); seed && seed->object < side.seeded_until)
+    side.site->fail("a resumed transfer seeds a VDI again");
+  for (std::size_t i = 0; change.did<cluster::EraseInTransfer>() && i < after.manifest.vdis.size(); ++i)
+    if (change.after.find(after.staging_name(i))->successor != 0)
+      side.site->fail("a transfer erases an object while " + after.manifest.vdis[i].name + " is converted");
 }
 
 void MirrorChecker::on_promotion(const Transition& change, Side& side, Side& peer) {

@@ -5,6 +5,8 @@
 // - A side that was promoted keeps its VDIs until the other side has them, or until its operator discards them.
 // - An undisturbed transfer sends at most 1.2 times the changed blocks, also after a failback. Its verification finds
 //   no difference, which it would repair in silence.
+// - A resumed transfer goes on from its seeds, and asks for none of them again.
+// - An erase restarts a transfer, so none begins while a conversion keeps that transfer from recording progress.
 // - With correct clocks, the lag is the age of the target's cut, and a finding beyond its limit.
 #pragma once
 #include <array>
@@ -35,12 +37,14 @@ class MirrorChecker {
     Time received = 0;       // when the newest cut was taken that it has received
     bool disturbed = false;  // its transfer was resumed or corrupted, or lost power
     bool fails_back = false;
+    std::uint64_t seeded_until = 0;  // when the present attempt began
   };
   struct Taken {
     std::uint64_t wall_s = 0;
     std::vector<cluster::VdiName> members;
   };
   void on_transition(const Transition& change, Side& side, Side& peer);
+  void follow_transfer(const Transition& change, Side& side);
   void on_promotion(const Transition& change, Side& side, Side& peer);
   void on_switch(const Transition& change, Side& side, Side& peer);
   void check_lag(const Transition& change, const Side& side);

@@ -8,6 +8,12 @@
 
 namespace sd::sim::protection {
 
+static std::uint32_t number_of(const std::string& request) {
+  std::uint32_t number = 0;
+  std::memcpy(&number, &request[client::header_size], sizeof number);
+  return number;
+}
+
 MirrorLink::MirrorLink(Context& context, Clusters sites, std::size_t source, MirrorChecker& checker)
     : context_(context),
       source_(*sites[source]),
@@ -86,18 +92,41 @@ Time MirrorLink::latency() {
   return milliseconds(1) + context_.below(milliseconds(fault() == Fault::slow ? 300 : 10));
 }
 
+void MirrorLink::send_locally(MachineId node, const std::string& body, const OnReply& done) {
+  if (number_of(body) != client::MirrorRefill::number || context_.healed || context_.one_in(4))
+    return source_.caller.send(node, body, done);
+  const Time length = milliseconds(100 + context_.below(300));
+  source_.snagged_until = context_.now + length;
+  source_.world.trace("link", "a refill is held until " + ms_text(source_.snagged_until));
+  for (const auto& observer : source_.snag_observers) observer();
+  context_.after(length, [=, this] { source_.caller.send(node, body, done); });
+}
+
+// Besides the faults that last for a while, single resets prefer the kinds of request that have been rare.
+bool MirrorLink::resets(std::uint32_t number) {
+  if (fault() == Fault::resets) return context_.one_in(context_.plan.dense ? 2 : 6);
+  const std::uint64_t count = ++sent_[number];
+  return context_.plan.link_faults && !context_.healed && context_.one_in(4 * count * count);
+}
+
+void MirrorLink::check_reply(std::uint32_t number, bool corrupted, const Reply& reply) {
+  if (corrupted && error_of(reply).empty()) target_.fail("a write is accepted although it was damaged on the way");
+  if (number == client::MirrorErase::number && is_io_error(reply))
+    target_.fail("the mirror cannot erase an object: " + error_of(reply));
+  const auto* failure = reply ? std::get_if<client::Failure>(&*reply) : nullptr;
+  if (failure && failure->error == client::SdError::no_space) context_.count(Count::refusals_by_full_target);
+}
+
 void MirrorLink::send(const Route& route, std::string body) {
   const std::uint32_t id = client::decode_header(std::as_bytes(std::span(body))).id;
   const OnReply to_agent = [=, this](const Reply& reply) { deliver(route, id, reply); };
-  if (route.to.is_local()) return source_.caller.send(route.node, body, to_agent);
+  if (route.to.is_local()) return send_locally(route.node, body, to_agent);
+  const std::uint32_t number = number_of(body);
   const bool corrupted = inspect(processes_[route.node], body);
   if (fault() == Fault::drops_requests) return context_.count(Count::link_messages_lost);
-  if (fault() == Fault::resets && context_.one_in(context_.plan.dense ? 2 : 6))
-    context_.after(latency(), [=] { to_agent({}); });
+  if (resets(number)) context_.after(latency(), [=] { to_agent({}); });
   const OnReply across = [=, this](const Reply& reply) {
-    if (corrupted && error_of(reply).empty()) target_.fail("a write is accepted although it was damaged on the way");
-    const auto* failure = reply ? std::get_if<client::Failure>(&*reply) : nullptr;
-    if (failure && failure->error == client::SdError::no_space) context_.count(Count::refusals_by_full_target);
+    check_reply(number, corrupted, reply);
     if (fault() == Fault::drops_replies) return context_.count(Count::link_messages_lost);
     context_.after(latency(), [=] { to_agent(reply); });
   };
@@ -122,9 +151,8 @@ void MirrorLink::check_flushes(Process& process, std::uint32_t number, const std
 }
 
 bool MirrorLink::inspect(Process& process, std::string& body) {
-  std::uint32_t number = 0;
+  const std::uint32_t number = number_of(body);
   std::uint64_t ticket = 0;
-  std::memcpy(&number, &body[client::header_size], sizeof number);
   if (context_.sink)
     source_.world.trace("link", "request " + std::to_string(number) + ", " + std::to_string(body.size()) + " bytes");
   check_flushes(process, number, body);

@@ -1,8 +1,10 @@
 // Runs the mirror agent of each node of one cluster, and carries its requests. An agent pauses and dies with its node.
 //
 // Between the clusters, requests and replies are lost, reordered, corrupted, or delayed until after their agent is
-// gone. The link also checks each agent's rate limit, that the target refuses a corrupted write, and that no agent
-// reports progress over an object that it has written and not flushed since.
+// gone. A *snag* holds a repair of the source back, while guests, the operator and damage change its VDIs.
+//
+// The link also checks each agent's rate limit, that the target refuses a corrupted write, that lost blocks never make
+// an erase fail, and that no agent reports progress over an object that it has written and not flushed since.
 #pragma once
 #include <map>
 #include <memory>
@@ -39,6 +41,9 @@ class MirrorLink {
   void start_agents();
   void feed(MachineId node, const Input& input);
   void send(const Route& route, std::string body);
+  void send_locally(MachineId node, const std::string& body, const OnReply& done);
+  bool resets(std::uint32_t number);
+  void check_reply(std::uint32_t number, bool corrupted, const Reply& reply);
   bool inspect(Process& process, std::string& body);  // true: it has corrupted the request
   void check_flushes(Process& process, std::uint32_t number, const std::string& body);
   void deliver(const Route& route, std::uint32_t id, const Reply& reply);
@@ -52,6 +57,7 @@ class MirrorLink {
   mirror::Options options_;
   std::vector<Process> processes_;
   std::uint64_t last_connection_ = 0;
+  std::map<std::uint32_t, std::uint64_t> sent_;  // requests of each kind
   Fault fault_ = Fault::none;
   Time fault_until_ = 0;
 };

@@ -11,8 +11,8 @@ namespace {
 
 // A dense run has one or two topics, which decide how likely each switch is.
 namespace topic {
-enum : std::uint8_t { groups = 1, clocks = 2, backups = 4, transfers = 8, roles = 16, repairs = 32 };
-constexpr unsigned count = 6, all = (1U << count) - 1;
+enum : std::uint8_t { groups = 1, clocks = 2, backups = 4, transfers = 8, roles = 16, repairs = 32, codes = 64 };
+constexpr unsigned count = 7, all = (1U << count) - 1;
 }  // namespace topic
 
 struct Switch {
@@ -24,6 +24,7 @@ struct Switch {
 constexpr Switch switches[] = {
     {"dense", &Plan::dense, 0},
     {"small", &Plan::small, 0, topic::all},
+    {"coded", &Plan::coded, 0, 0, topic::codes},
     {"disks", &Plan::disks, 30},
     {"trims", &Plan::trims, 50, topic::groups | topic::backups, topic::transfers},
     {"unaligned", &Plan::unaligned, 25, topic::transfers},
@@ -31,23 +32,23 @@ constexpr Switch switches[] = {
     {"lagging_logs", &Plan::lagging_logs, 60, topic::groups},
     {"skewed_clocks", &Plan::skewed_clocks, 50, topic::clocks},
     {"jumping_clocks", &Plan::jumping_clocks, 40, topic::clocks},
-    {"link_faults", &Plan::link_faults, 60, topic::transfers, topic::roles | topic::repairs},
+    {"link_faults", &Plan::link_faults, 60, topic::transfers | topic::codes, topic::roles | topic::repairs},
     {"corruption", &Plan::corruption, 25, topic::transfers},
     {"target_outages", &Plan::target_outages, 15, 0, topic::transfers},
     {"full_target", &Plan::full_target, 15},
     {"rollbacks", &Plan::rollbacks, 50, topic::groups, topic::repairs},
     {"deletions", &Plan::deletions, 50, topic::clocks},
     {"resizes", &Plan::resizes, 30, topic::transfers},
-    {"conversions", &Plan::conversions, 20, 0, topic::repairs},
+    {"conversions", &Plan::conversions, 20, topic::codes},
     {"acls", &Plan::acls, 15},
     {"flattens", &Plan::flattens, 20},
     {"member_changes", &Plan::member_changes, 25, topic::roles, topic::repairs},
     {"schedules", &Plan::schedules, 50, topic::clocks},
     {"backups", &Plan::backups, 25, topic::backups},
-    {"switch_overs", &Plan::switch_overs, 50, topic::roles | topic::repairs},
+    {"switch_overs", &Plan::switch_overs, 50, topic::roles, topic::repairs},
     {"forced_promotions", &Plan::forced_promotions, 35, topic::roles, topic::repairs},
     {"clones", &Plan::clones, 30, topic::transfers, topic::roles},
-    {"damage", &Plan::damage, 20, topic::repairs, topic::backups},
+    {"damage", &Plan::damage, 20, topic::repairs | topic::codes, topic::roles},
     {"archive_damage", &Plan::archive_damage, 50, topic::backups},
 };
 
@@ -72,7 +73,8 @@ Config draw_cluster(Decisions& decisions, const Plan& plan) {
   config.vdis = 0;
   config.nodes = config.zones = plan.dense ? 3 : 3 + below(3);
   config.copies = below(4) == 0 ? 3 : 2;
-  if (config.nodes > config.copies && below(5) == 0) config.data_strips = 2;
+  if (plan.coded) config.copies = 2;
+  if (config.nodes > config.copies && (plan.coded || below(5) == 0)) config.data_strips = 2;
   config.journal_bytes = (plan.dense ? 4u : 16u) << 20;
   config.lease = milliseconds(1000 + 500 * below(2));
   config.lease_margin = config.lease / 4;
@@ -80,7 +82,8 @@ Config draw_cluster(Decisions& decisions, const Plan& plan) {
   config.check_every = plan.dense ? 64 : 16;
   config.moves = below(3) == 0;
   config.extents = below(4) == 0 && !(plan.dense && plan.damage);  // CopyDamage needs object files
-  if (plan.damage && below(4) != 0) config.apply_bytes = 4096;     // CopyDamage cannot reach data in the journal
+  if (plan.damage && (plan.dense || below(4) != 0))
+    config.apply_bytes = 4096;  // CopyDamage cannot reach data in the journal
   config.keys = plan.acls;
   config.trims = below(2) == 0;
   config.network.late_resume = below(4) == 0;
@@ -130,14 +133,15 @@ bool is_valid(const std::string& word) {
 bool loses_drives(const Request& request) { return request.has("faults") && (request.faults() & bit(disk_loss)) != 0; }
 
 void draw_switches(Decisions& decisions, const Request& request, Plan& plan) {
-  const bool dense = request.number("dense").value_or(decisions.choose(Site::config, 8)) != 0;
-  unsigned chosen = 1u << decisions.choose(Site::config, topic::count);
-  chosen |= 1u << decisions.choose(Site::config, topic::count);
+  const bool dense = request.number("dense").value_or(decisions.choose(Site::config, 32)) != 0;
+  unsigned chosen = 1u << decisions.seed() % topic::count;  // a short search then meets each
+  if (decisions.chance(Site::config, 1, 3)) chosen |= 1u << decisions.choose(Site::config, topic::count);
   for (const Switch& each : switches) {
-    const std::uint64_t dense_percent = (each.mostly_in & chosen) != 0 ? 85 : (each.often_in & chosen) != 0 ? 40 : 6;
+    const std::uint64_t dense_percent = (each.mostly_in & chosen) != 0 ? 92 : (each.often_in & chosen) != 0 ? 40 : 4;
     plan.*each.flag = decisions.choose(Site::config, 100) < (dense ? dense_percent : each.percent);
   }
   plan.dense = dense;
+  plan.conversions = plan.conversions && !plan.coded;  // they would hold up the repairs
 }
 
 void force_switches(const Request& request, Plan& plan) {
@@ -185,8 +189,9 @@ Plan draw_plan(Decisions& decisions, const Names& words) {
     config = draw_cluster(decisions, plan);
     if (request.has("faults")) force_faults(request.faults(), config);
     const bool is_first = &config == &plan.clusters.front();
-    const bool needs_nodes = plan.disks || (config.forced_faults & ~bit(power_all)) != 0 ||
-                             (plan.conversions && below(2) == 0) || (plan.lagging_logs && is_first && below(3) != 0);
+    const bool needs_nodes = plan.disks || plan.coded || (config.forced_faults & ~bit(power_all)) != 0 ||
+                             (plan.conversions && (!is_first || below(8) == 0)) ||
+                             (plan.lagging_logs && is_first && below(3) == 0);
     if (plan.small && !needs_nodes) shrink_to_one_node(decisions, plan, config);
   }
   plan.chaos = seconds(plan.dense ? 3 + below(3) : 8 + below(10));
@@ -197,13 +202,15 @@ Plan draw_plan(Decisions& decisions, const Names& words) {
   // The second region crosses the boundary of a chunk or of an object. Mirrors hash whole objects, so large VDIs
   // make a run slow, but only their transfers can be interrupted within a seeded VDI.
   const std::uint64_t stride =
-      below(plan.dense && plan.clones ? 4 : 16) == 0 ? limits::object_size : limits::chunk_size;
+      below(plan.dense && plan.clones ? 4 : 32) == 0 ? limits::object_size : limits::chunk_size;
   plan.region_offsets = {0, stride - std::uint64_t{2} * limits::block_size, stride + limits::chunk_size / 4};
   plan.write_gap = milliseconds(plan.dense ? 50 : 100) << below(4);
   plan.trash_keep_s = below(2) == 0 ? 0 : 2 + below(plan.dense ? 2 : 5);
   plan.mirror_every_s = plan.dense ? 1 : 1 + below(4);
   plan.mirror_rate = below(plan.dense ? 8 : 3) == 0 ? 65'536u << below(3) : 0;
-  plan.verify_every_s = below(2) == 0 ? cluster::default_verify_every_s : 1 + below(plan.dense ? 3 : 11);
+  // A verification stops at a VDI that is being converted, before any repair.
+  const bool verifies_often = below(plan.conversions ? 8 : 2) == 0;
+  plan.verify_every_s = !verifies_often ? cluster::default_verify_every_s : 1 + below(plan.dense ? 3 : 11);
   return plan;
 }
 

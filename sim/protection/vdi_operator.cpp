@@ -42,6 +42,9 @@ void VdiOperator::begin() {
     if (enabled) context_.repeat(seconds(gap_s), [this, action] { (this->*action)(); });
   };
   repeat(true, plan.dense && !plan.lagging_logs && !plan.damage ? 6 : 2, &VdiOperator::snapshot);
+  site_.snag_observers.emplace_back([this] {
+    context_.after(context_.below(site_.snagged_until - context_.now), [this] { snapshot_of(context_.plan.mirrored); });
+  });
   context_.during_faults(seconds(1), [this] { annotate(); });
   repeat(plan.rollbacks, 3, &VdiOperator::roll_back);
   repeat(plan.rollbacks, 6, &VdiOperator::clone);
@@ -49,7 +52,7 @@ void VdiOperator::begin() {
   repeat(plan.deletions, 2, &VdiOperator::protect);
   repeat(true, 2, &VdiOperator::restore);
   repeat(plan.resizes, 2, &VdiOperator::resize);
-  repeat(plan.conversions, 4, &VdiOperator::convert);
+  repeat(plan.conversions, plan.dense ? 2 : 4, &VdiOperator::convert);
   repeat(plan.flattens, 2, &VdiOperator::flatten);
   if (plan.schedules) context_.repeat(seconds(1), [this] { schedule("often", ""); });
   if (plan.backups) context_.repeat(seconds(1), [this] { schedule("offsite", "s3://bucket/" + site_.name); });
@@ -70,10 +73,9 @@ std::uint32_t VdiOperator::any_keep_s() {
 }
 
 // Some tags are those that a schedule is about to use.
-void VdiOperator::snapshot() {
+void VdiOperator::snapshot_of(const Names& vdis) {
   const std::string tag =
       context_.one_in(4) ? "often-" + cluster::tag_time_text(site_.state().clock.wall_s + 1) : fresh("manual");
-  const Names& vdis = any_group();
   if (context_.one_in(5)) return site_.order("snapshot " + vdis[0] + "@" + tag, client::VdiSnapshot{vdis[0], tag});
   site_.order("snapshot the group of " + vdis[0] + "@" + tag, client::GroupSnapshot{vdis, tag});
 }
@@ -166,7 +168,8 @@ void VdiOperator::schedule(const std::string& name, const std::string& destinati
     if (!set.paused || context_.one_in(16)) site_.order((set.paused ? "pause " : "resume ") + name, set);
     return;
   }
-  client::ScheduleSet set{.name = name, .every_s = 1 + below(context_.plan.dense ? 2 : 3), .destination = destination};
+  const std::uint32_t periods = !context_.plan.dense ? 3 : destination.empty() ? 2 : 1;
+  client::ScheduleSet set{.name = name, .every_s = 1 + below(periods), .destination = destination};
   set.offset_s = below(set.every_s);
   if (!destination.empty() && context_.one_in(2)) set.verify_every_s = 2 + below(20);
   set.keep = {1 + below(2), below(4) == 0 ? 2u : 0u};

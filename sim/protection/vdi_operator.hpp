@@ -24,7 +24,8 @@ class VdiOperator {
   std::string fresh(const std::string& prefix) { return prefix + std::to_string(++last_name_); }
   std::uint32_t any_keep_s();
 
-  void snapshot();
+  void snapshot() { snapshot_of(any_group()); }
+  void snapshot_of(const Names& vdis);
   void annotate();
   void roll_back();
   void clone();

@@ -16,6 +16,7 @@ void Writer::begin() {
   write(regions * static_cast<std::uint32_t>(links_.size()));
   context_.during_faults(context_.plan.write_gap * 2, [this] { write(2); });
   site_.log.observers.emplace_back([this](const Transition& change) { on_transition(change); });
+  site_.snag_observers.emplace_back([this] { write(8); });
 }
 
 // The order of writes is at risk while only some nodes know of a cut.
