@@ -1,6 +1,7 @@
 #include "sim/protection/copy_damage.hpp"
 
 #include "core/cluster/mirror_cuts.hpp"
+#include "core/cluster/target.hpp"
 #include "sim/machines/node_machine.hpp"
 
 namespace sd::sim::protection {
@@ -8,12 +9,15 @@ namespace sd::sim::protection {
 void CopyDamage::begin() {
   if (!context_.plan.damage) return;
   spares_unsent_ = context_.one_in(2);
-  // A damaged source holds up the slow repairs of a target with an erasure code or a conversion.
-  const bool spares_first = (context_.plan.coded || context_.plan.conversions) && !context_.one_in(4);
+  // A damaged source holds up the slow repairs of a target that converts.
+  const bool spares_first = context_.plan.conversions && !context_.one_in(4);
   context_.repeat(seconds(1), [this, spares_first] { strike(spares_first ? *sites_[1] : *context_.any_of(sites_)); });
   if (!context_.plan.dense) return;
   for (Cluster* site : sites_)
-    site->log.observers.emplace_back([this, site](const Transition& change) { strike_cut(*site, change); });
+    site->log.observers.emplace_back([this, site](const Transition& change) {
+      strike_cut(*site, change);
+      strike_conversion(*site, change);
+    });
 }
 
 // The last cut of a demotion is sent at once, so damage at a random time seldom meets it. Likewise for a snapshot that
@@ -35,12 +39,25 @@ void CopyDamage::strike_cut(Cluster& site, const Transition& change) {
   }
 }
 
-// One version of a block, or all that the VDI inherits.
+// The next transfer converts the base of the copy once more, and has to repair it meanwhile.
+void CopyDamage::strike_conversion(Cluster& site, const Transition& change) {
+  const auto* conversion = change.did<cluster::AlterVdi>();
+  const cluster::Vdi* vdi = conversion ? cluster::find_target(change.before, conversion->disk) : nullptr;
+  if (context_.healed || !vdi || !vdi->read_only) return;
+  for (std::uint64_t left = context_.below(8); left > 0; --left)
+    context_.after(0, [this, &site, name = vdi->name] { strike_vdi(site, name); });
+}
+
 void CopyDamage::strike(Cluster& site) {
+  if (const cluster::Mirror* mirror = site.mirror(); mirror && !mirror->vdis.members.empty())
+    strike_vdi(site, context_.any_of(mirror->vdis.members).text);
+}
+
+// One version of a block, or all that the VDI inherits.
+void CopyDamage::strike_vdi(Cluster& site, const std::string& name) {
   const cluster::Mirror* mirror = site.mirror();
-  if (!mirror || mirror->vdis.members.empty()) return;
+  if (!mirror) return;
   const cluster::State& state = site.state();
-  const std::string& name = context_.any_of(mirror->vdis.members).text;
   std::vector<const cluster::Vdi*> chain;
   for (const cluster::Vdi* each = spares_unsent_ ? snapshot_in_cut(state, name, mirror->current) : state.find(name);
        each; each = state.find(each->parent))
@@ -48,9 +65,9 @@ void CopyDamage::strike(Cluster& site) {
   if (chain.empty()) return;
   if (context_.one_in(2)) chain = {context_.any_of(chain)};
   auto block = static_cast<std::uint32_t>(context_.below(region_blocks));
-  // The VDI ends inside its last stripe.
-  const bool is_coded = chain.front()->policy != 0;
-  if (is_coded && !context_.plan.resizes && context_.one_in(2)) block = limits::blocks_per_chunk + block;
+  // With an erasure code, the VDI ends inside its second stripe.
+  const bool may_be_coded = chain.front()->policy != 0 || context_.plan.conversions;
+  if (may_be_coded && !context_.plan.resizes && context_.one_in(2)) block += limits::blocks_per_chunk;
   for (const cluster::Vdi* entry : chain) destroy(site, *entry, block);
   if (!context_.one_in(4))
     site.order("read " + name, client::VdiRead{name, std::uint64_t{block} * limits::block_size, limits::block_size});

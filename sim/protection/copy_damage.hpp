@@ -12,6 +12,8 @@ class CopyDamage {
 
  private:
   void strike(Cluster& site);
+  void strike_vdi(Cluster& site, const std::string& name);
+  void strike_conversion(Cluster& site, const Transition& change);
   void strike_cut(Cluster& site, const Transition& change);
   void destroy(Cluster& site, const cluster::Vdi& entry, std::uint32_t block);
 

@@ -37,6 +37,12 @@ void MirrorLink::begin() {
     if (may_lose_power && change.did<cluster::AdvanceTransfer>() && context_.one_in(context_.plan.dense ? 2 : 6))
       context_.after(0, [this] { target_.cut_power(milliseconds(300)); });
   });
+  // An outage until the next cut makes the transfer that has to follow a conversion a retry.
+  target_.log.observers.emplace_back([this](const Transition& change) {
+    if (!change.did<cluster::AlterVdi>() || context_.now < fault_until_ || context_.one_in(6)) return;
+    fault_ = Fault::drops_requests;
+    fault_until_ = context_.now + seconds(context_.plan.mirror_every_s);
+  });
   if (!context_.plan.link_faults) return;
   context_.repeat(seconds(2), [this] {
     fault_ = static_cast<Fault>(context_.below(static_cast<std::uint64_t>(Fault::count)));

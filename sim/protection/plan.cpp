@@ -11,7 +11,7 @@ namespace {
 
 // A dense run has one or two topics, which decide how likely each switch is.
 namespace topic {
-enum : std::uint8_t { groups = 1, clocks = 2, backups = 4, transfers = 8, roles = 16, repairs = 32, codes = 64 };
+enum : std::uint8_t { groups = 1, clocks = 2, backups = 4, transfers = 8, roles = 16, repairs = 32, conversions = 64 };
 constexpr unsigned count = 7, all = (1U << count) - 1;
 }  // namespace topic
 
@@ -24,7 +24,6 @@ struct Switch {
 constexpr Switch switches[] = {
     {"dense", &Plan::dense, 0},
     {"small", &Plan::small, 0, topic::all},
-    {"coded", &Plan::coded, 0, 0, topic::codes},
     {"disks", &Plan::disks, 30},
     {"trims", &Plan::trims, 50, topic::groups | topic::backups, topic::transfers},
     {"unaligned", &Plan::unaligned, 25, topic::transfers},
@@ -32,14 +31,14 @@ constexpr Switch switches[] = {
     {"lagging_logs", &Plan::lagging_logs, 60, topic::groups},
     {"skewed_clocks", &Plan::skewed_clocks, 50, topic::clocks},
     {"jumping_clocks", &Plan::jumping_clocks, 40, topic::clocks},
-    {"link_faults", &Plan::link_faults, 60, topic::transfers | topic::codes, topic::roles | topic::repairs},
+    {"link_faults", &Plan::link_faults, 60, topic::transfers, topic::roles | topic::repairs},
     {"corruption", &Plan::corruption, 25, topic::transfers},
     {"target_outages", &Plan::target_outages, 15, 0, topic::transfers},
     {"full_target", &Plan::full_target, 15},
     {"rollbacks", &Plan::rollbacks, 50, topic::groups, topic::repairs},
     {"deletions", &Plan::deletions, 50, topic::clocks},
     {"resizes", &Plan::resizes, 30, topic::transfers},
-    {"conversions", &Plan::conversions, 20, topic::codes},
+    {"conversions", &Plan::conversions, 20, topic::conversions},
     {"acls", &Plan::acls, 15},
     {"flattens", &Plan::flattens, 20},
     {"member_changes", &Plan::member_changes, 25, topic::roles, topic::repairs},
@@ -48,7 +47,7 @@ constexpr Switch switches[] = {
     {"switch_overs", &Plan::switch_overs, 50, topic::roles, topic::repairs},
     {"forced_promotions", &Plan::forced_promotions, 35, topic::roles, topic::repairs},
     {"clones", &Plan::clones, 30, topic::transfers, topic::roles},
-    {"damage", &Plan::damage, 20, topic::repairs | topic::codes, topic::roles},
+    {"damage", &Plan::damage, 20, topic::repairs | topic::conversions, topic::roles},
     {"archive_damage", &Plan::archive_damage, 50, topic::backups},
 };
 
@@ -73,8 +72,8 @@ Config draw_cluster(Decisions& decisions, const Plan& plan) {
   config.vdis = 0;
   config.nodes = config.zones = plan.dense ? 3 : 3 + below(3);
   config.copies = below(4) == 0 ? 3 : 2;
-  if (plan.coded) config.copies = 2;
-  if (config.nodes > config.copies && (plan.coded || below(5) == 0)) config.data_strips = 2;
+  if (plan.dense && plan.conversions) config.copies = 2;  // three nodes then suffice for an erasure code
+  if (config.nodes > config.copies && below(5) == 0) config.data_strips = 2;
   config.journal_bytes = (plan.dense ? 4u : 16u) << 20;
   config.lease = milliseconds(1000 + 500 * below(2));
   config.lease_margin = config.lease / 4;
@@ -141,7 +140,6 @@ void draw_switches(Decisions& decisions, const Request& request, Plan& plan) {
     plan.*each.flag = decisions.choose(Site::config, 100) < (dense ? dense_percent : each.percent);
   }
   plan.dense = dense;
-  plan.conversions = plan.conversions && !plan.coded;  // they would hold up the repairs
 }
 
 void force_switches(const Request& request, Plan& plan) {
@@ -189,7 +187,7 @@ Plan draw_plan(Decisions& decisions, const Names& words) {
     config = draw_cluster(decisions, plan);
     if (request.has("faults")) force_faults(request.faults(), config);
     const bool is_first = &config == &plan.clusters.front();
-    const bool needs_nodes = plan.disks || plan.coded || (config.forced_faults & ~bit(power_all)) != 0 ||
+    const bool needs_nodes = plan.disks || (config.forced_faults & ~bit(power_all)) != 0 ||
                              (plan.conversions && (!is_first || below(8) == 0)) ||
                              (plan.lagging_logs && is_first && below(3) == 0);
     if (plan.small && !needs_nodes) shrink_to_one_node(decisions, plan, config);

@@ -21,7 +21,6 @@ struct Plan {
   Time chaos = 0;
   bool dense = false;  // a short run of small clusters about one topic, with frequent actions: see Context::repeat
   bool small = false;  // a cluster has only one node, unless other switches or faults need more
-  bool coded = false;  // both clusters have an erasure code
   bool disks = false;  // nodes have several drives
 
   Names mirrored, local;  // the VDIs of the groups "vm" and "db"; the second may be empty

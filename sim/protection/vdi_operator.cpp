@@ -149,7 +149,7 @@ void VdiOperator::convert() {
   const Config& config = site_.world.config;
   const Redundancy code{2, static_cast<std::uint8_t>(config.copies - 1)};
   const std::string vdi = any_vdi();
-  const bool coded = code.size() <= config.nodes && context_.one_in(2);
+  const bool coded = code.size() <= config.nodes && !context_.one_in(3);
   site_.order("convert " + vdi, coded ? client::VdiAlterCopy{vdi, 0, code.policy()} : client::VdiAlterCopy{vdi, 3});
 }
 
