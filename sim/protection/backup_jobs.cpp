@@ -13,7 +13,10 @@ void BackupJobs::begin() {
   context_.during_faults(seconds(5),
                          [this] { down_until_ = context_.now + context_.below(seconds(context_.plan.dense ? 1 : 4)); });
   only_evident_ = context_.plan.archive_damage && !context_.one_in(context_.plan.dense ? 4 : 2);
-  if (context_.plan.archive_damage) context_.repeat(seconds(only_evident_ ? 4 : 1), [this] { strike(); });
+  if (only_evident_)
+    context_.during_faults(seconds(4), [this] { strike(); });
+  else if (context_.plan.archive_damage)
+    context_.repeat(seconds(1), [this] { strike(); });
   site_.log.observers.emplace_back([this](const Transition& change) { on_transition(change); });
 }
 

@@ -149,7 +149,7 @@ void VdiOperator::convert() {
   const Config& config = site_.world.config;
   const Redundancy code{2, static_cast<std::uint8_t>(config.copies - 1)};
   const std::string vdi = any_vdi();
-  const bool coded = code.size() <= config.nodes && !context_.one_in(3);
+  const bool coded = code.size() <= config.nodes && !context_.one_in(4);
   site_.order("convert " + vdi, coded ? client::VdiAlterCopy{vdi, 0, code.policy()} : client::VdiAlterCopy{vdi, 3});
 }
 
@@ -173,7 +173,7 @@ void VdiOperator::schedule(const std::string& name, const std::string& destinati
   set.offset_s = below(set.every_s);
   if (!destination.empty() && context_.one_in(2)) set.verify_every_s = 2 + below(20);
   set.keep = {1 + below(2), below(4) == 0 ? 2u : 0u};
-  if (site_.state().groups.empty() || context_.one_in(3))
+  if (site_.state().groups.empty() || context_.one_in(destination.empty() ? 3 : 8))
     set.vdi = any_vdi();
   else
     set.group = context_.any_of(site_.state().groups).first;
