@@ -61,7 +61,7 @@ inline constexpr Topic topics[] = {
   {2, "ops=200", "slow_node slow_node narrow hang"},
   {2, "persists=1 ops=20 chaos_ms=1000 vdis=1 guests=1 readers=0 copies=3 data_strips=1 snapshots=0 shards=1",
    "reconnect"},
-  {1, "ops=60", "evil"},
+  {5, "ops=40", "evil"},
   // Threads, transports and releases
   {4, "shards=3 disks=2", "shard_stall shard_stall shard_stall crash partition plug"},
   {1, "loops=3 disks=2", "shard_stall crash disk_loss"},

@@ -25,7 +25,8 @@ void MirrorAgent::step() {
     return peer_.propose(ControlMirror{{mirror_name}, ControlMirror::Action::remove, true});
   if (other) context_.fail(compare(*mirror, *other));
   if (context_.one_in(12)) operate(*mirror);
-  if (!mirror->sends() || context_.one_in(2)) return;
+  if (!mirror->sends() || context_.one_in(4)) return;
+  if (other && !other->cuts.empty() && context_.one_in(25)) return fail_over_with_new_member(*mirror);
   if (!other || context_.one_in(4)) {
     const GreetMirror greet{view_of(own_.state(), *mirror)};
     if (!other || has_effect(peer_.state(), greet)) return peer_.propose(greet);
@@ -65,6 +66,18 @@ void MirrorAgent::operate(const Mirror& mirror) {
   }
   if (!has_member(mirror, vdi)) members.members.push_back(mirror.vdis.members.front());
   if (context_.one_in(2)) own_.propose(settings_with(0, members));
+}
+
+// The peer takes over before it has received a new member, and then sends its VDIs back.
+void MirrorAgent::fail_over_with_new_member(const Mirror& mirror) {
+  Group members{{}, mirror.vdis.members};
+  for (const auto& [name, vid] : own_.state().live_disks()) {
+    if (has_member(mirror, name)) continue;
+    members.members.push_back({name});
+    own_.apply_now(settings_with(0, members));
+    peer_.apply_now(ControlMirror{{mirror_name}, ControlMirror::Action::promote, true});
+    return own_.propose(ControlMirror{{mirror_name}, ControlMirror::Action::demote, true});
+  }
 }
 
 // A forced demotion goes back to the last cut, and so undoes a change of size.

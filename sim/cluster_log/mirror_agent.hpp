@@ -13,6 +13,7 @@ class MirrorAgent {
 
  private:
   void operate(const cluster::Mirror& mirror);
+  void fail_over_with_new_member(const cluster::Mirror& mirror);
   void discard_changes(const cluster::Mirror& mirror);
   void begin_transfer(const cluster::Mirror& mirror, const cluster::MirrorCut& cut);
   void send_object(const cluster::MirrorTransfer& transfer);

@@ -67,6 +67,11 @@ void Proposer::sideline(const Member& member) {
   const Epoch epoch = state_.epoch();
   if (one_in(state_.sidelining_off ? 2 : 30)) return propose(SwitchSidelining{state_.sidelining_off});
   if (one_in(6)) return propose(restart(member));
+  if (one_in(6)) {  // until recovery ends, few members vouch for the writes before these restarts
+    for (const auto& [id, other] : state_.members)
+      if (!one_in(8)) propose(restart(other));
+    return;
+  }
   if (!member.sidelined) return propose(Sideline{member.id, epoch, any_of(state_.members).first});
   switch (below(8)) {
     case 0: return propose(ReassignShare{member.id, epoch});

@@ -51,10 +51,22 @@ std::string check_schedules(const Step& step) {
              : "";
 }
 
+// Only the peer's removal of a member justifies that, and the peer has only the VDIs of the cuts that were transferred.
+bool trashes_unsent_member(const Step& step, const Mirror& was) {
+  return step.accepted<AdvanceTransfer>() && std::ranges::any_of(was.vdis.members, [&](const VdiName& name) {
+           const auto has_it = [&](const MirrorCut& cut) {
+             return cut.serial <= was.transfer.manifest.base &&
+                    snapshot_in_cut(step.before, name.text, cut.serial) != nullptr;
+           };
+           return step.before.find(name.text) && !step.after.find(name.text) && std::ranges::none_of(was.cuts, has_it);
+         });
+}
+
 std::string check_mirrors(const Step& step) {
   for (const auto& [name, is] : step.after.mirrors.by_name) {
     const Mirror* was = find_mirror(step.before, name);
     if (!was) continue;
+    if (trashes_unsent_member(step, *was)) return "a transfer removes a VDI that the peer never had";
     if (is.promotable && !was->promotable && is.is_damaged()) return "a copy with lost blocks is handed over";
     if (was->transfer.erased && is.transfer.index == was->transfer.index && is.transfer.ticket != was->transfer.ticket)
       return "a transfer is resumed while a trim of the earlier attempt may be in flight";

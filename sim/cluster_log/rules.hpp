@@ -17,7 +17,8 @@ std::string check_founding(const cluster::State& before, const cluster::State& a
 std::uint64_t provisioned_in(const cluster::State& state, cluster::PoolId pool);
 // Owners, keepers, quotas, protection from deletion, and the loss record.
 std::string check_vdis(const Step& step);
-// Schedules and the trash keep things for their time in uptime. A mirror hands over only an intact copy.
+// Schedules and the trash keep things for their time in uptime. A mirror hands over only an intact copy, and
+// removes no VDI that its peer never had.
 std::string check_protection(const Step& step);
 
 // Only one holder has a lock, one that has lost it stays out, and each change fences the writes in flight.

@@ -118,6 +118,8 @@ void Liar::say(Line& line, const peer::Message& message) {
 
 void Liar::pass_on(Line& line, peer::Message&& message, Time now) {
   note(message);
+  // The control plane sends few messages, so a random choice among all would seldom test it.
+  if (evil_.lies() && std::holds_alternative<peer::RaftFrame>(message)) say(line, peer::Propose{false_command()});
   const bool introduction = std::holds_alternative<peer::Hello>(message);
   if (!evil_.lies() || (introduction && !evil_.about_log()) || choose(evil_.true_ones() + 1) != 0)
     return say(line, message);

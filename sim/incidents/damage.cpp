@@ -1,6 +1,7 @@
 // Drives that have changed while their node was down.
 #include <algorithm>
 
+#include "core/control/identity.hpp"
 #include "sim/faults/stored_journal.hpp"
 #include "sim/incidents/incidents.hpp"
 
@@ -59,11 +60,8 @@ void parity(Stage& s) {
   if (s.plan.extents || (!s.plan.coded && !s.plan.spare)) return;
   const std::uint32_t owner = s.owner(0), index = s.below(shape.objects);
   s.expect(s.write(owner, index * Scenario::object, 128 * shape.data_strips) == Answer::ok, "a write fails");
-  const auto is_written_back = [&] {
-    return std::ranges::all_of(s.all_but({}), [&](std::uint32_t node) { return s.status(node).journal_used == 0; });
-  };
   s.expect(s.flush(owner) == Answer::ok, "a flush fails");
-  s.await(is_written_back, seconds(60), "a journal is not written back");
+  s.await_write_back();
   Nodes victims = s.all_but({owner});
   std::erase_if(victims, [&](std::uint32_t node) {
     return s.plan.coded ? s.strip_on(node, index) <= shape.data_strips : !s.holds(node, index);
@@ -74,7 +72,7 @@ void parity(Stage& s) {
   s.falsify(victim, index, 1 + s.below(15));
   s.restore();
   const Epoch epoch = s.state(owner).epoch();
-  if (s.plan.coded && s.one_in(2)) s.narrow_links(victim, 50);
+  if (s.plan.coded && !s.one_in(4)) s.narrow_links(victim, 50);
   const Scenario::DiskCheck found = s.check_disk(0, owner);
   s.expect(found.done && found.unchecked == 0, "a check does not end");
   s.restore();
@@ -83,11 +81,11 @@ void parity(Stage& s) {
 }
 
 // The end of a member's cluster log is gone, or all that it has stored since before its last start. It may have voted
-// meanwhile, so it must not be admitted.
+// meanwhile, so it must not be admitted, however often it starts.
 void short_log(Stage& s) {
   const std::uint32_t leader = s.leader(), victim = s.all_but({leader}).front();
   std::shared_ptr<const SimDisk::Image> old;
-  if (s.one_in(2)) {
+  if (!s.one_in(3)) {
     s.cut_power({victim});
     old = s.disk(victim).image();
     s.restore();
@@ -96,7 +94,8 @@ void short_log(Stage& s) {
   s.run(milliseconds(300));
   s.cut_power({victim});
   s.await([&] { return !s.member(victim).up; }, 3 * s.lease_end(), "a dead node stays");
-  if (old) s.disk(victim).restore(*old, s.one_in(2));
+  if (old) s.disk(victim).restore(*old, !s.one_in(4));
+  if (old && s.one_in(2)) s.crash_at_starts(victim, control::max_kept_incarnations + 10);
   for (const FileId file : s.disk(victim).files())
     if (!old && file.kind == FileKind::raft) s.disk(victim).lose_last_frame(file, s.one_in(2));
   s.start({victim});

@@ -139,4 +139,96 @@ void blackout(Stage& s) {
   s.restore();
 }
 
+// The gateway owns vol1, and hears late of a snapshot of both VDIs. Until then the owner of vol0 completes no change,
+// or a later write to vol1 could be in the snapshot without it.
+void group_cut(Stage& s) {
+  const std::uint32_t leader = s.leader(), owner = s.owner(0), lagging = s.gateway();
+  if (s.owner(1) != lagging || leader == lagging || owner == lagging) return;
+  s.one_way({leader}, {lagging});
+  s.machine(leader).order(cluster::SnapshotGroup{{s.entry(0).disk(), s.entry(1).disk()}, "group"});
+  if (!s.until([&] { return s.state(owner).find("vol0@group") != nullptr; }, milliseconds(200))) return;
+  s.run(milliseconds(50));  // until all its shards know
+  std::vector<Scenario::Asked> changes;
+  for (const OpClass kind : {OpClass::write, OpClass::trim, OpClass::zeroes, OpClass::fua})
+    changes.push_back(s.ask(kind, owner, changes.size() * Scenario::object, 8));
+  s.run(milliseconds(150));
+  const bool lags = s.serves(lagging) && s.state(lagging).find("vol1@group") == nullptr;
+  for (const Scenario::Asked& change : changes)
+    s.expect(!lags || s.answer(change) != Answer::ok, "a change passes a group cut that another owner has not applied",
+             Violation::Class::safety);
+  s.heal_network();
+  for (const Scenario::Asked& change : changes) s.wait(change);
+  s.await([&] { return s.state(leader).unsealed().empty(); }, seconds(30), "a group snapshot is not completed");
+  for (const char* name : {"vol0@group", "vol1@group"}) s.delete_disk(name, leader);
+}
+
+// An object that was trimmed as a whole is removed in the end, also if all nodes lose power first.
+void emptied(Stage& s) {
+  const std::uint32_t gateway = s.gateway(), index = s.below(s.shape.objects - 1);
+  if (s.plan.extents || s.entry(0).parent != 0) return;
+  const Nodes storage = s.all_but({gateway});
+  const FileId object = s.object_file(index);
+  if (s.owner(1) == gateway) {  // the restart of an owner would begin another recovery scan
+    s.stop({gateway});
+    s.read_all(storage.front(), 1);
+    s.restore();
+  }
+  s.read(gateway, 0, 8);  // its connection may be to an earlier process
+  s.expect(s.trim(gateway, index * Scenario::object, Scenario::object) == Answer::ok && s.flush(gateway) == Answer::ok,
+           "a trim fails");
+  s.write(gateway, (index + 1) * Scenario::object, 8);
+  s.power_off_all();
+  s.start(storage);
+  const auto has_recovered = [&](std::uint32_t node) { return s.serves(node) && s.state(node).epochs.size() == 1; };
+  s.await([&] { return std::ranges::all_of(storage, has_recovered); }, seconds(30), "the nodes do not recover");
+  s.run(milliseconds(s.below(600)));
+  s.start({gateway});
+  const auto stores_it = [&](std::uint32_t node) {
+    return std::ranges::count(s.disk(node).files(), object.id, &FileId::id) > 0;
+  };
+  s.await([&] { return std::ranges::none_of(storage, stores_it); }, seconds(30), "an emptied object stays");
+}
+
+// A flush begins while the storage nodes have no power. If it succeeds, the writes before it survive the gateway.
+void dark_flush(Stage& s) {
+  const std::uint32_t gateway = s.gateway();
+  const Nodes storage = s.all_but({gateway});
+  s.read(gateway, 0, 8);  // its connection may be to an earlier process
+  for (int round = 0; round < 2; ++round) s.write_all(gateway, 3);
+  s.cut_power(storage);
+  const Scenario::Asked flush = s.ask(OpClass::flush, gateway, 0, 0);
+  s.run(milliseconds(s.below(200)));
+  s.start(storage);
+  s.wait(flush);
+  s.power_off_all();
+  s.restore();
+  for (std::uint64_t index = 0; index < 3; ++index) s.read(storage.front(), index * Scenario::object, 8);
+}
+
+// The VDI shrinks and grows again while the replay of a write is on its way. The end must read as zeros.
+void shrink(Stage& s) {
+  const std::uint32_t gateway = s.gateway(), owner = s.owner(0);
+  const std::uint64_t kept = (s.shape.objects - 1) * Scenario::object;
+  if (owner == gateway) return;
+  s.read(gateway, kept, 8);  // its connection may be to an earlier process
+  s.write(gateway, kept, 8);
+  s.cut_power(s.all_but({gateway}));
+  s.one_way({gateway}, {owner});
+  s.start(s.all_but({gateway}));
+  if (!s.until([&] { return s.serves(owner); }, seconds(3))) return;  // the gateway may lead
+  s.wait(s.ask(OpClass::status, owner, 0, 8), milliseconds(300));
+  s.wait(s.ask(OpClass::status, owner, 0, 8), milliseconds(300));
+  const bool has_shrunk = s.order(client::VdiShrink{"vol0", kept * limits::sector_size, true}, owner).empty();
+  const auto grow = [&] { return s.grow_disk(0, s.shape.objects, owner).empty(); };
+  const bool has_grown = !has_shrunk || grow();
+  s.heal_network();
+  if (!has_grown) s.await(grow, seconds(60), "a VDI cannot grow again");
+  if (!has_shrunk) return;
+  DeviceModel& model = *s.world().models[0];
+  model.end(model.begin(DeviceModel::Kind::zeros, kept, Scenario::object, true));
+  s.reconnect_all();
+  s.read(gateway, kept, 8);
+  s.read(gateway, kept, 8);
+}
+
 }  // namespace sd::sim::incidents

@@ -18,8 +18,11 @@ static bool can_be_compared(Stage& s, std::uint32_t victim, std::uint32_t vdi) {
 
 // It is reported, and reads avoid it. If it can be spared, so do writes.
 void slow_drive(Stage& s) {
-  const std::uint32_t victim = s.any_victim(), vdi = s.below(2), owner = s.owner(vdi);
-  if (!can_be_compared(s, victim, vdi)) return;
+  const std::uint32_t vdi = s.below(2), owner = s.owner(vdi);
+  Nodes victims = s.all_but({});
+  std::erase_if(victims, [&](std::uint32_t node) { return !can_be_compared(s, node, vdi); });
+  if (victims.empty()) return;
+  const std::uint32_t victim = victims.front();
   const auto is_known = [&] {
     if (s.plan.spare) return s.member(victim).sidelined;
     return std::ranges::any_of(s.status(owner).replicas,
@@ -45,7 +48,7 @@ void slow_drives(Stage& s) {
 
 // The latency of one node grows until it is useless. The others go on without it, and it stays out.
 void slow_link(Stage& s) {
-  const std::uint32_t victim = s.any_victim(), directions = s.below(3);
+  const std::uint32_t victim = s.one_in(2) ? s.leader() : s.any_victim(), directions = s.below(3);
   const Nodes others = s.all_but({victim});
   Network& network = s.world().network;
   const PathConfig usual = network.config.path;
@@ -106,27 +109,33 @@ void bulk(Stage& s) {
 void neighbour(Stage& s) {
   constexpr Time service_time = milliseconds(4);
   const std::uint32_t depth = s.world().config.workload.depth, quiet = s.below(2), busy = 1 - quiet;
-  if (s.machine(s.owner(busy)).options().cache_bytes > 0) return;  // its reads would reach no drive
+  const std::uint32_t owner = s.owner(busy);
+  for (const std::uint32_t node : {owner, s.owner(quiet)})
+    if (s.machine(node).options().cache_bytes > 0) return;  // its reads would reach no drive
   for (const std::uint32_t node : s.all_but({})) {
     s.disk(node).queue = DriveQueue(1, 500'000'000);
     s.disk(node).config.read_min = s.disk(node).config.read_max = service_time;
   }
+  s.await_write_back();
+  std::uint32_t reads_left = 3000;  // more than the drives can serve, so the others would come from memory
   std::vector<Scenario::Asked> queue;
   std::vector<Time> latencies;
-  for (const Time end = s.now() + seconds(2); s.now() < end && !s.failed();) {
+  for (const Time end = s.now() + seconds(2); s.now() < end && reads_left > 0 && !s.failed();) {
+    --reads_left;
     const Time began = s.now();
     const Scenario::Asked read = s.ask(OpClass::read, s.owner(quiet), 0, 8, quiet);
     s.until([&] {
       std::erase_if(queue, [&](const auto& each) { return s.answer(each) != Answer::pending; });
-      while (queue.size() < depth)
-        queue.push_back(s.ask(OpClass::read, s.owner(busy), s.below(s.shape.objects) * Scenario::object, 8, busy));
+      for (; queue.size() < depth && reads_left > 0; --reads_left)
+        queue.push_back(s.ask(OpClass::read, owner, s.below(s.shape.objects) * Scenario::object, 8, busy));
       return s.answer(read) != Answer::pending;
     });
     if (began + seconds(1) > end) latencies.push_back(s.now() - began);
   }
   for (const Scenario::Asked& each : queue) s.wait(each);
   std::ranges::sort(latencies);
-  s.expect(s.failed() || latencies[latencies.size() / 2] < 6 * service_time, "a deep queue delays a quiet guest");
+  s.expect(latencies.empty() || latencies[latencies.size() / 2] < 6 * service_time,
+           "a deep queue delays a quiet guest");
 }
 
 }  // namespace sd::sim::incidents

@@ -18,10 +18,25 @@ void cold_start(Stage& s);
 void silence(Stage& s);
 void absence(Stage& s);
 void scrub(Stage& s);
+void crash_loop(Stage& s);
+void forced(Stage& s);
 
 // --- gateway.cpp
 void stranded(Stage& s);
 void blackout(Stage& s);  // only as the first one, while most objects are unwritten
+void group_cut(Stage& s);
+void emptied(Stage& s);
+void dark_flush(Stage& s);
+void shrink(Stage& s);
+
+// --- drives.cpp
+void rebuild(Stage& s);
+void dead_drive(Stage& s);
+void lost_copies(Stage& s);  // an object is gone afterwards
+
+// --- layout.cpp
+void lost_block(Stage& s);  // a snapshot may keep the damage
+void spread(Stage& s);
 
 // --- damage.cpp
 void journal(Stage& s);

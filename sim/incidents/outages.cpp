@@ -22,7 +22,7 @@ void stops(Stage& s) {
 // After a power loss the nodes find each other: without seeds, or at new addresses through any one of them.
 void cold_start(Stage& s) {
   Nodes nodes = s.all_but({});
-  if (s.one_in(2)) std::ranges::stable_partition(nodes, [&](std::uint32_t node) { return !s.status(node).voter; });
+  if (!s.one_in(4)) std::ranges::stable_partition(nodes, [&](std::uint32_t node) { return !s.status(node).voter; });
   s.power_off_all();
   const bool moves = !s.one_in(3);
   for (const std::uint32_t node : nodes) {
@@ -51,6 +51,10 @@ void silence(Stage& s) {
   const auto is_up = [&](std::uint32_t node) { return s.member(node).up; };
   s.expect(s.until([&] { return !std::ranges::all_of(victims, is_up); }, 3 * s.lease_end()), "a silent node stays");
   s.expect(std::ranges::none_of(victims, is_up), "nodes that fell silent together are removed one by one");
+  if (victims.size() < s.shape.copies) return;
+  // All replicas of some objects have lost power, so a guest that has not flushed its own writes may have to restart.
+  s.restore();
+  s.reconnect_all();
 }
 
 // Usage counts each block once, also while a replica has missed writes.
@@ -83,7 +87,8 @@ void scrub(Stage& s) {
   s.until([&] { return s.status(victim).open; });
   s.disk(victim).config.read_min = s.disk(victim).config.read_max = milliseconds(100);
   s.until([&] { return s.status(victim).recovery.scrubbed_objects >= 3; }, seconds(10));
-  s.expect(s.status(victim).recovery.scrubbed_objects > 0 || !s.holds(victim, 0), "no scrub begins");
+  for (std::uint32_t index = 0; index < s.shape.objects; ++index)
+    s.expect(s.status(victim).recovery.scrubbed_objects > 0 || !s.holds(victim, index), "no scrub begins");
   const std::uint64_t before = s.status(victim).recovery.scrub_left;
   if (before < 2) return;
   s.stop({victim});
@@ -94,6 +99,59 @@ void scrub(Stage& s) {
   s.start({victim});
   s.until([&] { return s.status(victim).recovery.scrub_left > 0; }, seconds(10));
   s.expect(s.status(victim).recovery.scrub_left <= before, "a restart begins the scrub again");
+}
+
+// Those of the node's first connections that are open for a while, and so are no attempts to reach an absent node.
+static std::vector<StreamId> lasting_streams(Stage& s, std::uint32_t node) {
+  std::vector<StreamId> streams;
+  for (StreamId stream = 1; stream < 256; ++stream) streams.push_back(stream);
+  for (int round = 0; round < 2; ++round) {
+    s.run(milliseconds(100));
+    std::erase_if(streams, [&](StreamId stream) { return s.machine(node).output(stream) == nullptr; });
+  }
+  return streams;
+}
+
+// A node starts more often than its handshake can tell. It is admitted again, and so is a node that has missed all of
+// that. The return of the second ends no connection between the others.
+void crash_loop(Stage& s) {
+  const std::uint32_t victim = s.any_victim(), absent = s.all_but({victim}).front();
+  const auto returns = [&] {
+    s.start({victim});
+    s.await([&] { return s.serves(victim) && !s.member(absent).up; }, seconds(25), "a node that crashed stays out");
+  };
+  s.kill({absent, victim});
+  returns();  // so the others know it by different starts
+  s.kill({victim});
+  s.crash_at_starts(victim, peer::max_earlier_incarnations + s.below(8));
+  returns();
+  if (s.failed() || s.plan.shards) return;
+  const std::vector<StreamId> streams = lasting_streams(s, victim);
+  s.partition({absent}, s.all_but({absent, victim}));
+  s.start({absent});
+  s.run(seconds(1));
+  for (const StreamId stream : streams)
+    s.expect(s.machine(victim).output(stream) != nullptr, "the return of a node ends a connection between two others");
+}
+
+// The leader is forced to go on alone. The others return, however slowly they read their old logs, and rejoin.
+// They come one by one, since a majority of them could continue the old log.
+void forced(Stage& s) {
+  const std::uint32_t founder = s.leader();
+  const Nodes lost = s.all_but({founder});
+  s.cut_power(lost);
+  s.run(2 * s.lease_end());
+  s.expect(s.machine(founder).found_anew().empty(), "a recovery cannot be forced");
+  s.await([&] { return s.serves(founder); }, seconds(10), "the founder does not serve");
+  for (const std::uint32_t node : lost) {
+    s.disk(node).config.read_min = s.disk(node).config.read_max = milliseconds(1) << s.below(9);
+    s.start({node});
+    const auto has_rejoined = [&] { return s.status(node).group == s.status(founder).group; };
+    s.await(has_rejoined, seconds(30), "a lost node keeps its old log");
+  }
+  // A guest with unflushed writes may be told that they are lost, and restarts.
+  s.restore();
+  s.reconnect_all();
 }
 
 }  // namespace sd::sim::incidents

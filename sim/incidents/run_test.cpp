@@ -40,6 +40,10 @@ TEST(Incidents, EachCatchesAPlantedBug) {
       {{SimBug::ignore_journal_marks, 1}, {"image"}},
       {{SimBug::check_compares_nothing, 1}, {"parity", "spare"}},
       {{SimBug::accept_lost_log, 1}, {"short_log"}},
+      {{SimBug::one_incarnation_for_all, 1}, {"crash_loop"}},
+      {{SimBug::span_over_known_damage, 1}, {"lost_block"}},
+      {{SimBug::collect_ignores_ring, 1}, {"spread"}},
+      {{SimBug::admit_without_log, 1}, {"drives"}},
       {{SimBug::replay_over_failed_write, 1}, {"gateway"}}};
   for (const auto& [bug, names] : cases)
     expect_a_seed_catches(

@@ -92,6 +92,33 @@ void Stage::write_everything() {
   }
 }
 
+void Stage::reconnect_all() {
+  for (std::uint32_t node = 0; node < shape.nodes; ++node)
+    for (std::uint32_t vdi = 0; vdi < shape.vdis; ++vdi) reconnect(node, vdi);
+}
+
+void Stage::await_write_back() {
+  const auto is_empty = [&](std::uint32_t node) { return status(node).journal_used == 0; };
+  const Nodes nodes = all_but({});
+  await([&] { return std::ranges::all_of(nodes, is_empty); }, seconds(60), "a journal is not written back");
+}
+
+void Stage::crash_at_starts(std::uint32_t node, std::uint32_t starts) {
+  for (; starts > 0; --starts) {
+    start({node});
+    until([&] { return !machine(node).running() || log_of(node) != nullptr; });
+    kill({node});
+  }
+}
+
+const raft::Raft* Stage::log_of(std::uint32_t node) const {
+  return machine(node).running() ? NodeInvariants::log_of(*machine(node).node()) : nullptr;
+}
+
+const cluster::Vdi& Stage::entry(std::uint32_t vdi) const {
+  return *world().newest_state().find("vol" + std::to_string(vdi));
+}
+
 const cluster::Member& Stage::member(std::uint32_t node) const {
   static const cluster::Member unknown;
   for (const auto& [id, each] : world().newest_state().members)

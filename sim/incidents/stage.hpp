@@ -1,4 +1,4 @@
-// The cluster of a run, with two VDIs that have different owners, and what all incidents expect of it.
+// The cluster of a run, with two VDIs that mostly have different owners, and what all incidents expect of it.
 #pragma once
 #include <array>
 
@@ -38,8 +38,13 @@ class Stage : public Scenario {
   bool work_until(const std::function<bool()>& condition, Time limit, const Nodes& suspects);
   void work(Time length, const Nodes& suspects);
   void write_everything();  // and flushes
+  void reconnect_all();
 
   // --- The cluster
+  void await_write_back();                                                 // of all journals
+  void crash_at_starts(std::uint32_t node, std::uint32_t starts);          // each time as soon as the start is recorded
+  [[nodiscard]] const raft::Raft* log_of(std::uint32_t node) const;        // null until it is loaded
+  [[nodiscard]] const cluster::Vdi& entry(std::uint32_t vdi) const;        // in the newest state
   [[nodiscard]] std::uint32_t gateway() const { return shape.nodes - 1; }  // with Plan::gateway
   [[nodiscard]] const cluster::Member& member(std::uint32_t node) const;   // in the newest state
   [[nodiscard]] Nodes reported_as_slow(const Nodes& reporters) const;
