@@ -50,7 +50,7 @@ SimulatorInfo::Switches switches(std::uint64_t seed, const Words& words) {
 
 constexpr SimulatorInfo rows[] = {
     {SimulatorId::cluster, "cluster",
-     "run one cluster: the default, except that --search and --measure use all simulators", 22, run_seed,
+     "run one cluster: the default, except that --search and --measure use all simulators", 17, run_seed,
      check_cluster_words, describe_cluster, nullptr},
     {SimulatorId::protection, "protection", "run two clusters with a mirror, groups, schedules and the trash", 9,
      with_archive<protection::run_seed>, protection::check_words, describe_plan<protection::plan_of>,
@@ -67,7 +67,7 @@ constexpr SimulatorInfo rows[] = {
      switches<cluster_log::plan_of>},
     {SimulatorId::replicas, "replicas", "run only replicas and their drives, for a scripted owner", 8,
      replicas::run_seed, replicas::check_words, describe_plan<replicas::plan_of>, switches<replicas::plan_of>},
-    {SimulatorId::incidents, "incidents", "run a quiet cluster through one incident at a time, with strict checks", 12,
+    {SimulatorId::incidents, "incidents", "run a quiet cluster through one incident at a time, with strict checks", 17,
      incidents::run_seed, incidents::check_words, describe_plan<incidents::plan_of>, switches<incidents::plan_of>},
     {SimulatorId::streams, "streams", "run only the NBD front, a vhost-user device or the UDP transport", 1,
      streams::run_seed, streams::check_words, describe_plan<streams::plan_of>, switches<streams::plan_of>},

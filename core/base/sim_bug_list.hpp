@@ -306,6 +306,7 @@
   X(never_ask_sidelined, "peering does without a sidelined member that has the only usable copy")                     \
   X(slow_without_comparing, "a replica counts as slow although the others are as slow")                               \
   X(ignore_unanswered, "only requests that get a reply count towards a replica's latency")                            \
+  X(count_reply_again, "one late reply counts in every window while its request waits for another replica")           \
   X(read_from_slow, "reads go to a replica that is known to be slow")                                                 \
   X(no_readmission_backoff, "the delay before a readmission does not grow")                                           \
   X(readmit_without_trial, "a sidelined member returns without having carried data")                                  \

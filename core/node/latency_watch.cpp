@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "core/base/sim_bug.hpp"
 
@@ -167,7 +168,7 @@ Time LatencyWatch::recent_latency(Time now, Kind kind, const Target& like) const
   return tally.mean_latency * std::max<Time>(1, like.bytes / tally.mean_bytes);
 }
 
-void LatencyWatch::judge(Time now, Kind kind, const Sample& sample) {
+void LatencyWatch::judge(Time now, Kind kind, Sample& sample) {
   using namespace latency_rules;
   const auto targets = std::span(sample.targets).first(sample.count);
   const auto latency_of = [&](const Target& target) { return std::min(target.latency, now - sample.sent); };
@@ -183,7 +184,7 @@ void LatencyWatch::judge(Time now, Kind kind, const Sample& sample) {
   if (kind == writes && local != never && like_this_node > 2)
     all_remote_.add(fastest_remote, local, light_load ? floor_under_light_load : floor_against_local);
 
-  for (const Target& target : targets) {
+  for (Target& target : targets) {
     const auto record = records_.find(target.id);
     if (record == records_.end()) continue;
     // Strips of one write differ in size, and a smaller one is no reference.
@@ -207,7 +208,8 @@ void LatencyWatch::judge(Time now, Kind kind, const Sample& sample) {
       floor = std::max(floor, floor_against_local);
     }
     Tally& tally = record->second.tallies[kind];
-    if (reference != never) tally.add(latency_of(target), reference, floor);
+    const bool was_counted = std::exchange(target.is_counted, target.latency != never) && !SD_BUG(count_reply_again);
+    if (reference != never && !was_counted) tally.add(latency_of(target), reference, floor);
     tally.mean_latency = moving_average(tally.mean_latency, latency_of(target));
     tally.mean_bytes = moving_average(tally.mean_bytes, target.bytes);
     tally.sampled_at = now;

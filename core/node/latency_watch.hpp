@@ -49,7 +49,8 @@ class LatencyWatch {
   struct Target {
     NodeId id = 0;
     std::uint32_t bytes = 0;
-    Time latency = never;  // never: no reply yet
+    Time latency = never;     // never: no reply yet
+    bool is_counted = false;  // its reply; the sample is judged in each window until all have replied
   };
   struct Sample {
     std::uint64_t id = 0;
@@ -85,7 +86,7 @@ class LatencyWatch {
   void sample(Time now, Kind kind, Requests request);
   // Only nodes of one class are compared.
   bool are_alike(NodeId a, NodeId b) const;
-  void judge(Time now, Kind kind, const Sample& sample);
+  void judge(Time now, Kind kind, Sample& sample);
   Time recent_latency(Time now, Kind kind, const Target& like) const;
   void follow(Time now, const cluster::State& state, bool serving);
 

@@ -7,14 +7,13 @@
 #include <map>
 #include <set>
 
+#include "core/base/planted_bug_test.hpp"
 #include "core/base/random.hpp"
 
 namespace sd {
 namespace latency_watch_test {
 
-// Node 1 sends ten writes a second to `replicas`. Returns the nodes that were named at any time.
-std::set<NodeId> named(const std::vector<NodeId>& replicas, Time length, const std::function<Time(NodeId)>& latency_of,
-                       bool flushes_in_turns = false) {
+cluster::State five_members() {
   cluster::State state;
   for (NodeId id = 1; id <= 5; ++id) {
     cluster::Member& member = state.members[id];
@@ -22,6 +21,13 @@ std::set<NodeId> named(const std::vector<NodeId>& replicas, Time length, const s
     member.vnodes = 1;
     member.up = member.placed = true;
   }
+  return state;
+}
+
+// Node 1 sends ten writes a second to `replicas`. Returns the nodes that were named at any time.
+std::set<NodeId> named(const std::vector<NodeId>& replicas, Time length, const std::function<Time(NodeId)>& latency_of,
+                       bool flushes_in_turns = false) {
+  const cluster::State state = five_members();
   LatencyWatch watch(seconds(1));
   std::set<NodeId> slow;
   peer::ObjectRequest request;
@@ -64,6 +70,27 @@ TEST(LatencyWatch, AddsUpLateWritesAndFlushes) {
   const auto latency = [](NodeId id) { return id == 3 ? milliseconds(50) : fast; };
   EXPECT_EQ(named({1, 2, 3}, seconds(8), latency, true), Nodes{});
   EXPECT_EQ(named({1, 2, 3}, seconds(12), latency, true), Nodes{3});
+}
+
+// Node 4 never replies, and node 3 was late once.
+TEST(LatencyWatch, CountsAReplyOnceWhileItsRequestWaitsForAnother) {
+  expect_only_bug_breaks(SimBug::count_reply_again, [] {
+    const cluster::State state = five_members();
+    LatencyWatch watch(seconds(1));
+    peer::ObjectRequest write;
+    write.op = peer::ObjectRequest::Op::write;
+    const std::vector<std::pair<NodeId, peer::ObjectRequest>> requests = {{2, write}, {3, write}, {4, write}};
+    for (Time now = seconds(1); now < seconds(13); now += seconds(1)) {
+      watch.tick(now, 1, state, true);
+      watch.on_send(now, requests);
+      watch.on_reply(now + fast, 2, {});
+      watch.on_reply(now + 100 * fast, 3, {});
+    }
+    Nodes slow;
+    for (const ReplicaLatency& replica : watch.replicas())
+      if (replica.slow) slow.insert(replica.id);
+    return slow == Nodes{4};
+  });
 }
 
 TEST(LatencyWatch, NeedsBothTheRatioAndTheFloor) {
