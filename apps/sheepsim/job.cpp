@@ -66,8 +66,15 @@ void report_fields(auto& r, auto& f) {
 
 Report run_here(std::uint64_t seed, const RunOptions& options, TraceSink* sink, bool remember_hashes,
                 Branching::Trigger trigger) {
+  const SimulatorInfo& simulator = info_of(options.simulator);
+  if (std::string why = simulator.switches ? simulator.check_words(options.overrides) : ""; !why.empty()) {
+    Report refusal;
+    refusal.outcome = Outcome::usage;
+    refusal.what = std::move(why);
+    return refusal;
+  }
   const Branching branching(options.branches, std::move(trigger));
-  return info_of(options.simulator).run(seed, options.overrides, sink, remember_hashes);
+  return simulator.run(seed, options.overrides, sink, remember_hashes);
 }
 
 const SimBugInfo* find_bug(std::string_view name) {

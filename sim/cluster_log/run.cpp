@@ -40,11 +40,6 @@ static void run_steps(Context& context) {
 Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {
   Context context{plan_of(seed, words), Random(seed), sink};
   Report& report = context.report;
-  report.what = check_words(words);
-  if (!report.what.empty()) {
-    report.outcome = Outcome::usage;
-    return report;
-  }
   if (remember_hashes) context.hash.remember();
   if (sink) sink->line(0, "plan", to_text(context.plan));
   run_steps(context);

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/planted_bug_test.hpp"
+#include "sim/traced_run_test.hpp"
 
 namespace sd::sim::cluster_log::run_test {
 
@@ -19,23 +20,14 @@ TEST(ClusterLogSeeds, KeepAllRulesAndMostCommandsAreAccepted) {
   EXPECT_LT(sum.errors, sum.operations / 2);
 }
 
-TEST(ClusterLogSeeds, AreTheSameWithATrace) {
-  struct Lines : TraceSink {
-    void line(Time /*at*/, std::string_view /*lane*/, std::string_view text) override { all += text; }
-    std::string all;
-  } lines;
-  const std::uint64_t hash = run_seed(2, {}).hash;
-  EXPECT_EQ(cluster_log::run_seed(2, {}, &lines).hash, hash);
-  EXPECT_TRUE(lines.all.contains(": CreateVdi ok"));
-  EXPECT_NE(run_seed(3, {}).hash, hash);
-}
+TEST(ClusterLogSeeds, AreTheSameWithATrace) { expect_same_with_trace(cluster_log::run_seed, ": CreateVdi ok"); }
 
 TEST(ClusterLogWords, WinOverTheSeed) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     const Plan plan = plan_of(seed, {"mirror=1", "locks=0"});
     EXPECT_TRUE(plan.mirror && !plan.locks);
   }
-  EXPECT_EQ(run_seed(1, {"mirror=2"}).outcome, Outcome::usage);
+  EXPECT_NE(check_words({"mirror=2"}), "");
 }
 
 // Whether a bug is found does not depend on sanitizers, and they make the search slow.

@@ -270,10 +270,7 @@ class Run {
 
 Report run_seed(std::uint64_t seed, const Words& words, const protection::MakeArchive& make_archive, TraceSink* sink,
                 bool remember_hashes) {
-  Report refusal;
-  refusal.outcome = Outcome::usage;
-  refusal.what = check_words(words);
-  return refusal.what.empty() ? running::Run(seed, words, make_archive, sink).run(remember_hashes) : refusal;
+  return running::Run(seed, words, make_archive, sink).run(remember_hashes);
 }
 
 Plan plan_of(std::uint64_t seed, const Words& words) {

@@ -100,11 +100,6 @@ static std::vector<Incident> draw_endings(Stage& s) {
 
 Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {
   Report report;
-  report.what = check_words(words);
-  if (!report.what.empty()) {
-    report.outcome = Outcome::usage;
-    return report;
-  }
   const Plan plan = plan_of(seed, words);
   const Shape shape = shape_of(plan, seed, sink);
   Stage s(plan, shape);

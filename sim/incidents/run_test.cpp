@@ -18,7 +18,7 @@ TEST(IncidentWords, WinOverTheSeed) {
   const Report report = incidents::run_seed(1, only({"silence", "stops"}));
   EXPECT_EQ(report.what, "");
   EXPECT_EQ(report.faults, 2U);
-  EXPECT_EQ(incidents::run_seed(1, {"stops=2"}).outcome, Outcome::usage);
+  EXPECT_NE(check_words({"stops=2"}), "");
 }
 
 // Whether a bug is found does not depend on sanitizers, and they make the search slow.

@@ -196,10 +196,6 @@ class TwoClusters {
 
 Report run_seed(std::uint64_t seed, const Names& words, const MakeArchive& make_archive, TraceSink* sink,
                 bool remember_hashes) {
-  Report refusal;
-  refusal.outcome = Outcome::usage;
-  refusal.what = check_words(words);
-  if (!refusal.what.empty()) return refusal;
 #ifdef SD_SIM_BUGS
   probes_reached = 0;
 #endif

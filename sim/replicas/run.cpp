@@ -115,11 +115,6 @@ class Run {
 Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {
   Context context(plan_of(seed, words), seed, sink);
   Report& report = context.report;
-  report.what = check_words(words);
-  if (!report.what.empty()) {
-    report.outcome = Outcome::usage;
-    return report;
-  }
   if (remember_hashes) context.hash.remember();
   context.trace("plan", [&] { return to_text(context.plan); });
   Run(context).run();

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/planted_bug_test.hpp"
+#include "sim/traced_run_test.hpp"
 
 namespace sd::sim::replicas::run_test {
 
@@ -19,23 +20,14 @@ TEST(ReplicasSeeds, KeepAllRulesAndMostRequestsSucceed) {
   EXPECT_LT(sum.errors, sum.operations / 2);
 }
 
-TEST(ReplicasSeeds, AreTheSameWithATrace) {
-  struct Lines : TraceSink {
-    void line(Time /*at*/, std::string_view /*lane*/, std::string_view text) override { all += text; }
-    std::string all;
-  } lines;
-  const std::uint64_t hash = run_seed(2, {}).hash;
-  EXPECT_EQ(replicas::run_seed(2, {}, &lines).hash, hash);
-  EXPECT_TRUE(lines.all.contains(": query vdi 1"));
-  EXPECT_NE(run_seed(3, {}).hash, hash);
-}
+TEST(ReplicasSeeds, AreTheSameWithATrace) { expect_same_with_trace(replicas::run_seed, ": query vdi 1"); }
 
 TEST(ReplicasWords, WinOverTheSeed) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     const Plan plan = plan_of(seed, {"coded=1", "late=0"});
     EXPECT_TRUE(plan.redundancy.coded() && !plan.late);
   }
-  EXPECT_EQ(run_seed(1, {"coded=2"}).outcome, Outcome::usage);
+  EXPECT_NE(check_words({"coded=2"}), "");
 }
 
 // Whether a bug is found does not depend on sanitizers, and they make the search slow.

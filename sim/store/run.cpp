@@ -52,11 +52,6 @@ static Report follow(auto& run, const auto& start, TraceSink* sink, bool remembe
 Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {
   using namespace testing::crash;
   Report report;
-  report.what = check_words(words);
-  if (!report.what.empty()) {
-    report.outcome = Outcome::usage;
-    return report;
-  }
   const Plan plan = plan_of(seed, words);
   if (sink) sink->line(0, "plan", to_text(plan));
   if (plan.short_life) {

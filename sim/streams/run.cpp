@@ -23,9 +23,6 @@ Plan plan_of(std::uint64_t seed, const Words& words) {
 
 Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {
   Context context{.plan = plan_of(seed, words), .random = Random(seed), .sink = sink};
-  const std::string wrong = check_words(words);
-  context.expect(wrong.empty(), wrong, Outcome::usage);
-  if (!wrong.empty()) return context.report;
   if (remember_hashes) context.hash.remember();
   if (sink) sink->line(0, "plan", to_text(context.plan));
   (context.plan.datagrams ? run_datagrams : context.plan.vhost ? run_vhost : run_nbd)(context);

@@ -12,7 +12,7 @@ TEST(StreamSeeds, OfEachProtocolDoWork) {
     EXPECT_EQ(report.what, "") << words.back();
     EXPECT_GT(report.operations, 10U) << words.back();
   }
-  EXPECT_EQ(streams::run_seed(1, {"vhost=2"}).outcome, Outcome::usage);
+  EXPECT_NE(check_words({"vhost=2"}), "");
 }
 
 // Whether a bug is found does not depend on sanitizers, and they make the search slow.

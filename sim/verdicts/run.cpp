@@ -305,8 +305,6 @@ class Life {
 Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool remember_hashes) {
   constexpr unsigned lives_per_run = 50, steps_per_life = 80;
   Report report;
-  report.what = check_words(words);
-  if (!report.what.empty()) report.outcome = Outcome::usage;
   const Plan plan = plan_of(seed, words);
   Random random(seed);
   TraceHash hash;

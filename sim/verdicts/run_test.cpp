@@ -10,7 +10,7 @@ TEST(VerdictSeeds, DoWork) {
   const Report report = verdicts::run_seed(1, {"coded=1"});
   EXPECT_EQ(report.what, "");
   EXPECT_GT(report.operations, 100U);
-  EXPECT_EQ(verdicts::run_seed(1, {"coded=2"}).outcome, Outcome::usage);
+  EXPECT_NE(check_words({"coded=2"}), "");
 }
 
 // Whether a bug is found does not depend on sanitizers, and they make the search slow.
