@@ -18,6 +18,7 @@ void CollectorChecker::on_sent(const Host& from, const Packet& packet) {
   if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
       request && request->asker == peer::Asker::collector) {
     if (request->op == ObjectOp::unnamed) questions_[{from.id, request->id}] = *request;
+    if (request->op == ObjectOp::repair) asked_for_repair_.emplace(from.id, request->oid);
     if (request->op == ObjectOp::collect) check_collection(from, *request);
   }
   const auto* reply = std::get_if<peer::ObjectReply>(&packet.message);
@@ -28,7 +29,17 @@ void CollectorChecker::on_sent(const Host& from, const Packet& packet) {
   }
 }
 
+void CollectorChecker::on_delivered(const Host& to, const Packet& packet) {
+  lossy_ = {};
+  const peer::ObjectRequest* request = cluster_.request_of(packet);
+  if (request && request->asker == peer::Asker::collector && request->op == ObjectOp::query && packet.from != to.id &&
+      std::get<peer::ObjectReply>(packet.message).lossy && !asked_for_repair_.contains({to.id, request->oid}))
+    lossy_ = {to.id, request->oid, context_.input};
+}
+
 void CollectorChecker::check_collection(const Host& from, const peer::ObjectRequest& request) {
+  if (lossy_ == std::tuple(from.id, request.oid, context_.input))
+    context_.fail("a collector removes its copy of " + to_string(request.oid) + ", whose blocks another copy may lack");
   const cluster::Vdi* vdi = cluster_.state().find(request.vid);
   if (!vdi || !from.state.find(request.vid)) return;
   if (request.version.log_index() < vdi->created_index) return;  // of an earlier VDI with this number

@@ -52,6 +52,7 @@ struct Context {
   TraceSink* sink;
   BufferPool pool;
   Time now = seconds(1);
+  std::uint64_t input = 0;         // counts steps and ticks, so that checkers can tell what an input has caused
   Time timeouts_from = never;      // a fault has then lasted almost as long as a volume waits
   bool index_was_garbled = false;  // since the cluster was last at rest: see lies.hpp
   bool copies_may_differ = false;  // from the falsified write on

@@ -96,6 +96,7 @@ void CopyChecker::compare_all(bool with_data) {
   for (const Oid oid : named_objects()) {
     const Redundancy redundancy = cluster_.state().find(oid.vid())->redundancy(oid);
     const std::vector<NodeId> members = compare_versions(oid, true);
+    if (!members.empty()) check_misplaced(oid, members.front());
     if (!with_data || members.size() < redundancy.size()) continue;
     const auto in_strip = [&](std::uint32_t bytes) {
       return (bytes / limits::block_size + redundancy.data - 1) / redundancy.data * limits::block_size;
@@ -103,6 +104,17 @@ void CopyChecker::compare_all(bool with_data) {
     compare_data(oid, redundancy, members, 0, oid.is_data() ? in_strip(Guests::used_bytes) : 2 * limits::block_size);
     if (context_.plan.ends)
       compare_data(oid, redundancy, members, in_strip(limits::object_size) - limits::chunk_size, limits::chunk_size);
+  }
+}
+
+// A collector would keep it for ever.
+void CopyChecker::check_misplaced(Oid oid, NodeId holder) {
+  const ActingSet acting = cluster_.acting(oid);
+  for (const Host& at : cluster_.hosts) {
+    if (std::ranges::count(acting, at.id) > 0 || !at.member.store().holds(oid)) continue;
+    const peer::ObjectReply reply = ask(at.id, ObjectOp::query, oid, 0, 0);
+    if (!reply.incomplete && reply.newest() > ask(holder, ObjectOp::query, oid, 0, 0).newest())
+      fail(oid, "is outranked by a misplaced copy at " + at.name());
   }
 }
 

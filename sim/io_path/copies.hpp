@@ -9,8 +9,8 @@ class CopyChecker final : public Observer {
  public:
   CopyChecker(Context& context, Cluster& cluster) : context_(context), cluster_(cluster) {}
 
-  // At rest all replicas of each object that an index names have one version. `with_data`: copies are equal, and parity
-  // strips fit their data.
+  // At rest all replicas of each object that an index names have one version, and no misplaced copy has a newer one.
+  // `with_data`: copies are equal, and parity strips fit their data.
   void compare_all(bool with_data);
   // Call it at rest, if no guest has written since the last pass over the deleted snapshots began. None of them keeps
   // data in a row in which its only child has some.
@@ -32,6 +32,7 @@ class CopyChecker final : public Observer {
   peer::ObjectReply ask(NodeId member, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length,
                         std::size_t strip = 0);
   std::vector<NodeId> compare_versions(Oid oid, bool at_rest);
+  void check_misplaced(Oid oid, NodeId holder);
   void compare_data(Oid oid, Redundancy redundancy, const std::vector<NodeId>& members, std::uint32_t offset,
                     std::uint32_t length);
   Blocks rows_with_data(Oid oid);

@@ -46,10 +46,20 @@ void Faults::on_event(const std::string& kind, NodeId at, NodeId other) {
 }
 
 void Faults::on_snag(const Packet& packet) {
-  if (faults_.empty() || aim_ || !context_.one_in(std::holds_alternative<peer::GatewayReply>(packet.message) ? 2 : 5))
-    return;
-  aim_ = {"a snag", context_.one_in(4) ? packet.to : packet.from};
-  aim_->steps = context_.below(32);
+  if (faults_.empty()) return;
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  const bool is_write = request && is_change(*request);
+  const bool is_reply = std::holds_alternative<peer::GatewayReply>(packet.message);
+  const unsigned odds = is_reply ? 2 : 5;
+  if (is_write ? context_.one_in(4) : !context_.one_in(odds)) return;
+  // Mostly the replica of a write, and else the sender.
+  const NodeId victim = context_.one_in(4) != is_write ? packet.to : packet.from;
+  const Aim aim{"a snag", victim, context_.below(32)};
+  // The next owner looks up the retry after the operator's work.
+  if (is_reply && !context_.one_in(4))
+    context_.after(seconds(1) + context_.random.below(seconds(2)), [this, aim] { aim_ = aim; });
+  else if (!aim_)
+    aim_ = aim;
 }
 
 // An object is new only once, and its entry stays volatile only for a moment.
@@ -65,7 +75,7 @@ void Faults::step(bool idle) {
   }
   const auto has_learned = [&](const auto& each) { return cluster_.host(each.first).state.epoch() > each.second; };
   if (std::erase_if(unaware_through_, has_learned) > 0) allow_lost_writes(false);
-  if (context_.calm) return aim_.reset();
+  if (context_.calm || context_.now < paused_until_) return aim_.reset();
   if (idle) on_event("pause", 1, 1);
   if (aim_ && (idle || aim_->steps-- == 0)) strike(*std::exchange(aim_, {}));
 }
@@ -89,13 +99,18 @@ void Faults::strike(const Aim& aim) {
 }
 
 Time Faults::duration() {
-  if (context_.plan.long_absences && !context_.calm && context_.one_in(4)) {
+  if (context_.plan.long_absences && !context_.calm && context_.one_in(context_.plan.single ? 2 : 4)) {
     // A request may already be waiting for a shorter fault, and those behind it fail when it times out.
     Time since = context_.now;
     for (const Image& image : guests_.images) since = std::min(since, image.waiting_since());
     context_.timeouts_from = std::min(context_.timeouts_from, since + seconds(28));
+    // Each new epoch would begin the owners' wait again.
+    if (context_.plan.single || context_.one_in(2)) paused_until_ = context_.now + seconds(32);
     return seconds(32 + context_.below(8));
   }
+  // A deleted snapshot is reclaimed after a pause.
+  if (context_.plan.deletions && (context_.plan.many || context_.one_in(2)))
+    return seconds(3) + context_.random.below(seconds(3));
   return context_.one_in(2) ? context_.random.below(seconds(3)) : context_.some_time(seconds(8));
 }
 
@@ -127,6 +142,10 @@ void Faults::on_committed(const cluster::CommandBody& command) {
     aim_ = {"a return", context_.pick(cluster_.hosts).id};
     aim_->steps = context_.below(32);
   }
+  // Another owner has to find a retry whose object has moved.
+  if (const auto* move = command.get_if<cluster::MoveOn>();
+      move && !move->finish && context_.plan.retries && guests_.waiting() > 0 && !faults_.empty())
+    aim_ = {"a move", cluster_.state().find(move->disk.vid)->owner, context_.below(8)};
   // Most commands begin no generation, so the others act on them while they still serve an owner that has not.
   if (context_.plan.lags && !context_.calm && !guests_.images.empty() && context_.one_in(8)) lag_an_owner();
   // Just before owners stop waiting for absent replicas. Without keepers the log does not announce that.
@@ -214,7 +233,11 @@ void Faults::lag_an_owner() {
 
 bool Faults::drain(Host& at) {
   if (!at.stores() || !cluster_.commit(cluster::Drain{at.id, true})) return false;
-  context_.after(duration(), [this, id = at.id] { cluster_.commit(cluster::Drain{id, false}); });
+  drained_ = at.id;
+  context_.after(duration() + seconds(context_.plan.small_limits ? 2 : 0), [this, id = at.id] {
+    drained_ = 0;
+    cluster_.commit(cluster::Drain{id, false});
+  });
   return true;
 }
 
@@ -225,6 +248,10 @@ bool Faults::sideline(Host& at) {
 
 void Faults::on_sent(const Host&, const Packet& packet) {
   const bool may_stop = context_.plan.kills || context_.plan.power || context_.plan.all_power;
+  // A drained node still holds copies that have yet to move, although the ring no longer shows that.
+  if (std::holds_alternative<peer::ScanRequest>(packet.message) && drained_ != 0 && context_.plan.kills &&
+      drained_ != packet.from)
+    aim_ = {"a scan", std::exchange(drained_, 0), 0, "kill"};
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (request && may_stop && request->op == ObjectOp::pull) copies_differ_until_ = context_.now + seconds(7);
 }

@@ -63,6 +63,8 @@ class Faults final : public Observer {
   std::uint32_t left_ = 0, rarity_ = 1;  // of this episode
   std::optional<Aim> aim_;
   Exposure exposure_;
+  Time paused_until_ = 0;
+  NodeId drained_ = 0;  // the last, while that lasts
   Time absence_ends_at_ = never;
   // Until a later epoch, these nodes may serve data that a power loss has made impossible to keep.
   std::map<NodeId, std::uint64_t> unaware_through_;

@@ -72,6 +72,41 @@ void Guests::on_committed(const cluster::CommandBody& command) {
   if (command.is<cluster::Remove, cluster::Join, cluster::HandOver, cluster::SnapshotVdi, cluster::LockDisk,
                  cluster::UnregisterHolder>())
     left_ += context_.below(4);
+  if (command.is<cluster::Remove>()) on_absence();
+  if (command.is<cluster::MoveOn>() && context_.plan.retries) follow_up_with_writes();
+}
+
+// Owners have to do without a replica or strip. In a long absence they return requests that are partly applied.
+void Guests::on_absence() {
+  const Plan& plan = context_.plan;
+  constexpr std::uint64_t piece = limits::piece_size;
+  if (context_.one_in(2)) follow_up(Kind::read, layout_[context_.pick(changed_)] / piece * piece, piece);
+  if (!plan.long_absences) return;
+  if (plan.whole_trims && !plan.far && context_.one_in(2)) follow_up(Kind::zero, 0, plan.used_size());
+  follow_up_with_writes();
+}
+
+void Guests::follow_up_with_writes() {
+  const std::size_t in_first_object = layout_.size() / context_.plan.objects.size();
+  for (unsigned count = 0; count < 3; ++count)
+    follow_up(Kind::write, layout_[context_.below(in_first_object)], limits::sector_size);
+}
+
+void Guests::follow_up(Kind kind, std::uint64_t offset, std::uint64_t length) {
+  if (!context_.calm) due_.push_back(request_for(kind, offset, length));
+}
+
+// A change is read back when a second owner has found it, even if its gateway has yet to hear that.
+void Guests::on_sent(const Host& from, const Packet& packet) {
+  if (!context_.plan.retries) return;
+  if (const auto* request = std::get_if<peer::GatewayRequest>(&packet.message);
+      request && request->op == peer::GatewayRequest::Op::write)
+    forwarded_.try_emplace({from.id, request->id}, request->offset,
+                           !origins_.insert({from.id, request->origin}).second);
+  const auto* reply = std::get_if<peer::GatewayReply>(&packet.message);
+  const auto write = reply && reply->status == Status::ok ? forwarded_.find({packet.to, reply->id}) : forwarded_.end();
+  if (write != forwarded_.end() && std::exchange(write->second.is_retry, false))
+    follow_up(Kind::read, write->second.offset / block_size * block_size, block_size);
 }
 
 // Others change the place of a request that is held.
@@ -83,6 +118,16 @@ void Guests::on_snag(const Packet& packet) {
     offset = std::uint64_t{request->oid.index()} * object_size + request->offset;
   const auto place = static_cast<std::size_t>(std::ranges::lower_bound(layout_, offset) - layout_.begin());
   if (place < reach_) changed_.fill(hot_ = place);
+  if (place < reach_ && !context_.one_in(4))
+    follow_up(Kind::write, layout_[place] / block_size * block_size, block_size);
+  // Writes to another block of the object displace the record of the change.
+  const auto* reply = std::get_if<peer::GatewayReply>(&packet.message);
+  if (!reply || !context_.plan.short_memory || context_.one_in(4)) return;
+  const std::uint64_t changed = forwarded_[{packet.to, reply->id}].offset;
+  const std::uint64_t other =
+      changed / object_size * object_size + (changed % object_size < block_size ? block_size : 0);
+  for (std::size_t count = 0; count <= cluster_.options.limits.remembered_writes; ++count)
+    follow_up(Kind::write, other, limits::sector_size);
 }
 
 void Guests::on_stopped(const Host& at, bool) {
@@ -94,10 +139,18 @@ void Guests::hang_up(Host& at) {
   cluster_.note_hang_up(at);
 }
 
-bool Guests::step(bool idle) {
+void Guests::send_follow_ups() {
   for (Image& image : images)
     for (const auto& [offset, length] : std::exchange(image.slow_changes, {}))
       if (image.is_ready()) send(image, request_for(Kind::read, offset, std::min<std::uint64_t>(length, used_bytes)));
+  for (IoRequest& request : std::exchange(due_, {})) send(images.front(), std::move(request));
+  for (; cuts_seen_ < images.size() && images[cuts_seen_].is_cut(); ++cuts_seen_)
+    if (const auto [offset, length] = images.front().failed_change; length > 0 && images[cuts_seen_].is_ready())
+      send(images[cuts_seen_], request_for(Kind::read, offset, std::min<std::uint64_t>(length, used_bytes)));
+}
+
+bool Guests::step(bool idle) {
+  send_follow_ups();
   if (context_.calm || left_ == 0 || !context_.one_in(idle ? 1 + pace_ / 8 : pace_)) return false;
   // Requests that are stuck must not keep all others away.
   stuck_ = idle ? waiting() : std::min(stuck_, waiting());
@@ -130,6 +183,8 @@ void Guests::choose_range(IoRequest& request) {
     unit = context_.one_in(3) ? limits::piece_size : object_size;
   request.offset = layout_[first] / unit * unit;
   request.length = (layout_[last] / unit + 1) * unit - request.offset;
+  if (unit == object_size && request.offset + request.length < plan.used_size() && context_.one_in(4))
+    request.length += object_size;
 }
 
 void Guests::send_some(Image& image, Kind kind) {
@@ -163,10 +218,16 @@ void Guests::write_to_each_object() {
   Image& image = *some_image([](const Image& each) { return !each.is_snapshot(); });
   const std::size_t objects = context_.plan.many ? 1 : context_.plan.objects.size();
   // A wrong hole shows only where data should be.
-  if (context_.one_in(3))
+  if (context_.one_in(context_.plan.snags ? 2 : 3))
     for (std::size_t i = 0; i < objects; ++i)
       send(image, request_for(Kind::write, context_.plan.objects[i] * object_size, limits::chunk_size));
   for (std::size_t count = objects << context_.below(3); count > 0; --count) send_some(image, Kind::write);
+}
+
+void Guests::use_all_objects() {
+  reach_ = layout_.size();
+  for (const std::uint64_t object : context_.plan.objects)
+    send(images.front(), request_for(Kind::write, object * object_size + context_.below(2) * block_size, block_size));
 }
 
 void Guests::write_first_block() { send(images.front(), request_for(Kind::write, 0, block_size)); }

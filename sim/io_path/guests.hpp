@@ -1,6 +1,6 @@
 // The load: bursts of requests through any node, for a few places of each VDI and snapshot, so that requests meet.
 // Rare events start bursts too, so that requests also meet each stage of background work. A change that
-// took long is often read back at once.
+// took long is read back at once, and one that has failed is read in each new snapshot.
 #pragma once
 #include "sim/io_path/image.hpp"
 
@@ -17,6 +17,7 @@ class Guests final : public Observer {
   // May send a request. `idle`: nothing else can happen now.
   bool step(bool idle);
   void write_to_each_object();
+  void use_all_objects();    // of the first VDI
   void write_first_block();  // of the first VDI
   void read_all();
   void hang_up(Host& at);
@@ -29,11 +30,21 @@ class Guests final : public Observer {
   std::deque<Image> images;
 
  private:
+  struct Forwarded {
+    std::uint64_t offset = 0;
+    bool is_retry = false;
+  };
+
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
   void on_committed(const cluster::CommandBody& command) override;
   void on_snag(const Packet& packet) override;
   void on_removed(Host& at) override { hang_up(at); }
   void on_stopped(const Host& at, bool power) override;
+  void on_sent(const Host& from, const Packet& packet) override;
+  void follow_up(Kind kind, std::uint64_t offset, std::uint64_t length);  // to the first VDI, in the next step
+  void follow_up_with_writes();
+  void send_follow_ups();
+  void on_absence();
   void begin_next_object();
   void choose_range(IoRequest& request);
   void send_some(Image& image, Kind kind);
@@ -43,7 +54,7 @@ class Guests final : public Observer {
   Cluster& cluster_;
   Layout layout_;
   std::vector<Kind> kinds_;  // to pick from
-  const bool waits_ = !context_.plan.old_level && context_.one_in(2);
+  const bool waits_ = !context_.plan.old_level && !context_.one_in(context_.plan.long_absences ? 4 : 2);
   std::uint32_t left_ = 0, pace_ = 1;     // requests of the burst, and steps between them
   std::size_t stuck_ = 0;                 // requests that wait for time to pass
   std::size_t reach_ = 0;                 // sectors of the layout that are in use
@@ -51,6 +62,10 @@ class Guests final : public Observer {
   std::array<std::size_t, 4> changed_{};  // likewise: where recent changes began
   NodeId gateway_ = 0;                    // of most requests of the burst; 0: none
   Rarity events_;
+  std::vector<IoRequest> due_;
+  std::size_t cuts_seen_ = 1;                                        // images
+  std::map<std::pair<NodeId, std::uint64_t>, Forwarded> forwarded_;  // writes, by gateway and id
+  std::set<Origin> origins_;                                         // of those
 };
 
 }  // namespace sd::sim::io_path

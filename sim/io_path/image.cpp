@@ -115,6 +115,7 @@ void Image::on_done(const IoDone& done) {
   if (done.status != Status::ok) {
     context_.report.errors += done.status != Status::locked && !context_.index_was_garbled;
     model_->unknown(pending.op);
+    if (pending.request.is_change()) failed_change = {pending.request.offset, pending.request.length};
     if (!is_excused(pending, done.status)) context_.fail(text() + " without a cause (" + cluster_.last_notice() + ")");
     return;
   }
@@ -124,8 +125,7 @@ void Image::on_done(const IoDone& done) {
   if (pending.is_fenced && pending.request.kind <= Kind::zero)
     context_.fail(text() + " for a client that has lost its lock");
   cluster_.announce("end of " + name_of(pending.request), pending.gateway, pending.gateway);
-  if (pending.request.is_change() && context_.now >= pending.began + seconds(1) && !context_.copies_may_differ &&
-      context_.one_in(2))
+  if (pending.request.is_change() && context_.now >= pending.began + seconds(1) && !context_.copies_may_differ)
     slow_changes.emplace_back(pending.request.offset, pending.request.length);
   const Slice data = joined(done.payload, context_.pool);
   switch (pending.request.kind) {

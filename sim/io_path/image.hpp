@@ -34,7 +34,8 @@ class Image {
   const DeviceModel& model() const { return *model_; }
 
   std::vector<std::pair<std::uint64_t, std::uint64_t>>
-      slow_changes;  // their offsets and lengths; the caller takes them
+      slow_changes;                                       // their offsets and lengths; the caller takes them
+  std::pair<std::uint64_t, std::uint64_t> failed_change;  // likewise, of the last one
 
  private:
   struct Pending {

@@ -12,6 +12,8 @@ Leader::Leader(Context& context, Cluster& cluster) : context_(context), cluster_
   cluster.commit(cluster::Format{1, plan.redundancy.size(), false, plan.redundancy.policy()});
   cluster.commit(cluster::SwitchSidelining{plan.sidelines});
   if (plan.expels && context.one_in(2)) cluster.commit(cluster::SetGrace{0});
+  // Objects then move while a retry is held.
+  if (plan.retries && plan.converts() && !context.one_in(4)) cluster.commit(cluster::SetThrottle{{.busy = 0}});
   cluster.commit(cluster::SetMinCopies{{}, plan.min_copies ? std::uint8_t{2} : std::uint8_t{0}});
 }
 

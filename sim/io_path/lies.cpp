@@ -12,6 +12,11 @@ void Lies::alter(Packet& packet) {
     if (request->asker == peer::Asker::owner && request->op == ObjectOp::read && !request->blocks &&
         request->length > 0 && reply.status == Status::ok)
       alter_read(packet.from, *request, reply);
+    if (context_.plan.misreads && request->asker == peer::Asker::collector && packet.from != packet.to) {
+      const std::tuple copy{packet.to, packet.from, request->oid};
+      if (request->op == ObjectOp::repair) repaired_.insert(copy);
+      if (request->op == ObjectOp::query && !repaired_.contains(copy)) reply.lossy = true;
+    }
     return;
   }
   auto* write = std::get_if<peer::ObjectRequest>(&packet.message);
@@ -28,6 +33,11 @@ bool Lies::misreads(NodeId replica) {
 Status Lies::refusal(NodeId replica, const peer::ObjectRequest& request) {
   if (request.op != ObjectOp::write || request.length == 0 || context_.calm) return Status::ok;
   if (context_.plan.full && context_.one_in(request.oid.is_data() ? 64 : 12)) return Status::no_space;
+  if (context_.plan.full && !request.oid.is_data()) {
+    if (context_.now >= refuses_until_ && context_.one_in(5))
+      refuses_until_ = context_.now + context_.some_time(seconds(3));
+    if (context_.now < refuses_until_) return Status::no_space;
+  }
   return request.delta && misreads(replica) ? Status::damaged : Status::ok;
 }
 

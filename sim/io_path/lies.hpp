@@ -1,8 +1,8 @@
 // Faults of drives that a replica's store does not hide, made by changing messages when they arrive:
 // - With Plan::misreads one node fails reads, returns copies that have lost their writes, and cannot read the parity
 //   that a write changes. It does so only while all other replicas are there, so no request may fail. They
-//   reply late at times.
-// - With Plan::full any replica lacks the space for a single write.
+//   reply late at times. And a collector hears that the other copies lack blocks, until it has them repaired.
+// - With Plan::full any replica lacks the space for a single write, and at times all refuse index entries.
 // - With Plan::bad_index all replicas return index pages that name another VDI, for a moment.
 // - On demand, a replica stores other bytes than it was sent, with valid checksums.
 #pragma once
@@ -28,7 +28,8 @@ class Lies {
 
   Context& context_;
   const Cluster& cluster_;
-  Time garbles_until_ = 0;
+  Time garbles_until_ = 0, refuses_until_ = 0;
+  std::set<std::tuple<NodeId, NodeId, Oid>> repaired_;  // by collector and replica
   bool falsifies_ = false;
 };
 

@@ -8,6 +8,7 @@ std::string kind_of(const cluster::State& state, const peer::ObjectRequest& requ
   std::string kind = name_of(request.op);
   if (request.op != peer::ObjectRequest::Op::flush)
     kind += request.blocks ? " blocks" : request.oid.is_data() ? " data" : " index";
+  if (request.op == ObjectOp::write && request.length == 0) return "record";
   const cluster::Vdi* vdi = state.find(request.vid);
   if (request.asker == peer::Asker::collector) return kind + " for collector";
   if (request.origin != Origin{}) return kind + " for guest";
@@ -18,8 +19,15 @@ std::string kind_of(const cluster::State& state, const peer::ObjectRequest& requ
 
 std::string kind_of(const cluster::State& state, const peer::Message& message) {
   if (const auto* request = std::get_if<peer::ObjectRequest>(&message)) return kind_of(state, *request);
-  if (const auto* forwarded = std::get_if<peer::GatewayRequest>(&message))
-    return "forward " + std::to_string(static_cast<int>(forwarded->op));
+  if (const auto* forwarded = std::get_if<peer::GatewayRequest>(&message)) {
+    const cluster::Vdi* vdi = state.find(forwarded->vid);
+    const char* whom = forwarded->of_heir        ? " to deleted snapshot"
+                       : vdi && vdi->frozen != 0 ? " to snapshot"
+                       : vdi && vdi->successor != 0 && forwarded->offset / limits::object_size < vdi->moved
+                           ? " to successor"
+                           : "";
+    return "forward " + std::to_string(static_cast<int>(forwarded->op)) + whom;
+  }
   if (std::holds_alternative<peer::GatewayReply>(message)) return "forward reply";
   return "message " + std::to_string(message.index());
 }

@@ -12,7 +12,7 @@ Operator::Operator(Context& context, Cluster& cluster, Guests& guests)
   if (plan.clones) actions_.push_back(&Operator::clone);
   if (plan.deletions) actions_.push_back(&Operator::delete_some);
   if (plan.flattens) actions_.push_back(&Operator::flatten);
-  if (plan.conversions || plan.cancels) actions_.push_back(&Operator::convert);
+  if (plan.converts()) actions_.push_back(&Operator::convert);
   if (plan.handovers || plan.retries || plan.outside) actions_.push_back(&Operator::hand_over);
   if (plan.locks) actions_.push_back(&Operator::change_lock);
   if (plan.holders) actions_.push_back(&Operator::change_holders);
@@ -20,7 +20,10 @@ Operator::Operator(Context& context, Cluster& cluster, Guests& guests)
 }
 
 void Operator::begin_episode() {
-  if (actions_.empty() || awaits_snags_) return;
+  const Plan& plan = context_.plan;
+  if (plan.retries && plan.converts() && cluster_.state().converting().empty() && context_.one_in(2))
+    due_.push_back(&Operator::convert);
+  if (actions_.empty() || only_reacts_) return;
   left_ = context_.below(context_.plan.cancels || context_.plan.locks || context_.plan.holders ? 5 : 3);
   steps_ = 1 + context_.below(context_.one_in(2) ? 100 : 12);
   events_.fade();
@@ -30,16 +33,68 @@ void Operator::on_event(const std::string& kind, NodeId, NodeId) {
   if (left_ > 0 && steps_ == 0 && context_.one_in(8 * events_.count(kind))) steps_ = 1 + context_.below(8);
 }
 
+// The entry that the packet reads; 0: it is no read.
+static Vid source_of(const Packet& packet) {
+  if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
+    return request->op == ObjectOp::read ? request->vid : 0;
+  const auto* forwarded = std::get_if<peer::GatewayRequest>(&packet.message);
+  return forwarded && !forwarded->of_client ? forwarded->vid : 0;
+}
+
 // Only another owner has to look up a retry whose reply was lost.
 void Operator::on_snag(const Packet& packet) {
   if (actions_.empty()) return;
-  due_.push_back(std::holds_alternative<peer::GatewayReply>(packet.message) ? &Operator::hand_over
-                                                                            : context_.pick(actions_));
+  if (const Vid source = source_of(packet); source != 0 && context_.plan.deletions && !context_.one_in(4))
+    return take_away_soon(source, 0);
+  // A fault may strike instead.
+  const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
+  if (request && is_change(*request) && context_.plan.has_absences() && !context_.one_in(3)) return;
+  const bool is_reply = std::holds_alternative<peer::GatewayReply>(packet.message);
+  if (is_reply && (!context_.one_in(3) || !cluster_.state().converting().empty())) {
+    context_.after(context_.random.below(seconds(1)), [this] { due_.push_back(actions_.front()); });
+    context_.after(seconds(2) + context_.random.below(seconds(1)), [this] { due_.push_back(&Operator::hand_over); });
+    return;
+  }
+  due_.push_back(is_reply ? &Operator::hand_over : context_.pick(actions_));
   for (std::uint32_t count = 1 + context_.below(3); count > 0; --count) soon(context_.pick(actions_));
 }
 
-// The former owner may get the VDI back before it has seen it go.
+// The next step towards freeing the entry's blocks: it becomes a snapshot, is deleted, and loses its children.
+void Operator::take_away(Vid vid) {
+  const cluster::Vdi* entry = cluster_.state().find(vid);
+  if (!entry) return;
+  const bool was_hidden = entry->hidden;
+  for (Image& image : guests_.images) {
+    if (!image.is_ready() || (was_hidden ? image.vdi()->parent : image.vdi()->vid) != vid) continue;
+    if (!was_hidden && !image.is_snapshot()) {
+      take_snapshot(image);
+      break;
+    }
+    if (&image == &guests_.images.front()) continue;
+    return remove(image);
+  }
+  if (!was_hidden && !context_.one_in(8)) take_away_soon(vid, milliseconds(200));
+}
+
+void Operator::take_away_soon(Vid vid, Time delay) {
+  context_.after(delay, [this, vid] {
+    if (!context_.calm) take_away(vid);
+  });
+}
+
+// A change that has failed may take effect later.
+void Operator::on_answered(const Host&, const IoDone& done) {
+  if (done.status != Status::no_space || actions_.empty() || context_.one_in(3)) return;
+  if (context_.plan.deletions)
+    take_away_soon(guests_.images.front().vdi()->vid, 0);
+  else
+    due_.push_back(actions_.front());
+}
+
 void Operator::on_committed(const cluster::CommandBody& command) {
+  if (command.is<cluster::Remove>() && context_.plan.deletions && (only_reacts_ || context_.one_in(2)))
+    due_.push_back(&Operator::delete_some);
+  // The former owner may get the VDI back before it has seen it go.
   if (!command.is<cluster::HandOver>() || context_.calm || context_.one_in(4)) return;
   Host& former = cluster_.host(former_owner_);
   if (former.stores() && !context_.plan.lags) return;
@@ -70,7 +125,8 @@ bool Operator::order(const char* what, const cluster::Vdi& vdi, cluster::Command
 void Operator::take_snapshot(Image& image) {
   const cluster::Vdi& vdi = *image.vdi();
   const std::string tag = "s" + std::to_string(guests_.images.size()), name = vdi.name + "@" + tag;
-  if (cluster_.state().snapshots().size() < 4 && order("snapshots", vdi, cluster::SnapshotVdi{vdi.disk(), tag}))
+  if (cluster_.state().snapshots().size() < (context_.plan.retries ? 6U : 4U) &&
+      order("snapshots", vdi, cluster::SnapshotVdi{vdi.disk(), tag}))
     guests_.add(name, &image);
 }
 
@@ -88,9 +144,13 @@ void Operator::delete_some(Image& image) {
     return &each != &guests_.images.front() && (!wants_parent || each.vdi()->vid == image.vdi()->parent);
   });
   if (!doomed) return take_snapshot(image);
-  // Below retries_level, a write whose snapshot was reclaimed can be applied twice.
+  remove(*doomed);
+}
+
+// Below retries_level, a write whose snapshot was reclaimed can be applied twice.
+void Operator::remove(const Image& image) {
   if (context_.plan.level < retries_level && guests_.waiting() > 0) return;
-  order("deletes", *doomed->vdi(), cluster::DeleteVdi{doomed->vdi()->disk()});
+  order("deletes", *image.vdi(), cluster::DeleteVdi{image.vdi()->disk()});
 }
 
 // One step, as the server of `dog vdi flatten` takes it.
@@ -118,7 +178,8 @@ void Operator::convert(Image& image) {
   const Plan& plan = context_.plan;
   const cluster::Vdi& vdi = *image.vdi();
   if (vdi.successor != 0) {
-    if (plan.cancels) order("cancels the conversion of", vdi, cluster::AlterVdi{vdi.disk(), 0, 0, {}, true});
+    if (plan.cancels && (vdi.moved > 0 || !plan.retries))
+      order("cancels the conversion of", vdi, cluster::AlterVdi{vdi.disk(), 0, 0, {}, true});
     return;
   }
   const bool coded = context_.one_in(3);

@@ -15,6 +15,7 @@ class Operator final : public Observer {
   bool needs_snapshots() const { return context_.plan.deletions || context_.plan.clones || context_.plan.flattens; }
   void take_snapshot(Image& image);
   void clone(Image& image);
+  void take_away(Vid vid);
   void unlock_all();
   void delete_all_but_first();
 
@@ -24,6 +25,9 @@ class Operator final : public Observer {
   void on_event(const std::string& kind, NodeId at, NodeId other) override;
   void on_snag(const Packet& packet) override;
   void on_committed(const cluster::CommandBody& command) override;
+  void on_answered(const Host& at, const IoDone& done) override;
+  void take_away_soon(Vid vid, Time delay);
+  void remove(const Image& image);
   void soon(Action action);
   bool order(const char* what, const cluster::Vdi& vdi, cluster::CommandBody&& command);
   void delete_some(Image& image);
@@ -40,8 +44,9 @@ class Operator final : public Observer {
   std::vector<Action> actions_;
   std::uint32_t left_ = 0;   // actions of this episode
   std::uint32_t steps_ = 0;  // until the next one; 0: it waits for an event
-  const bool awaits_snags_ =
-      (context_.plan.snags || context_.plan.retries) && context_.one_in(2);  // and does nothing else
+  // It acts only on snags, absences and failures.
+  const bool only_reacts_ =
+      (context_.plan.snags || context_.plan.retries || context_.plan.reclaims_in_absences()) && context_.one_in(2);
   std::vector<Action> due_;
   NodeId former_owner_ = 0;  // that began the last handover
   Rarity events_;

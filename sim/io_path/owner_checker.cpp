@@ -108,6 +108,8 @@ void OwnerChecker::on_delivered(const Host& to, const Packet& packet) {
 void OwnerChecker::check_acknowledged(Origin origin) {
   for (auto at = attempts_.lower_bound({origin, 0}); at != attempts_.end() && at->first.first == origin; ++at) {
     const Write& write = *at->second;
+    if (!arrived_.contains(at->first))
+      context_.fail("the write " + describe(write.version) + " is acknowledged, and has reached no replica");
     const auto has_had_it = [&](const auto& each) { return each.second >= write.version; };
     if (std::cmp_less(std::ranges::count_if(reached_[write.oid], has_had_it), write.minimum))
       context_.fail("the write " + describe(write.version) + " is acknowledged with fewer replicas than the minimum");
@@ -182,10 +184,25 @@ void OwnerChecker::check_write(const Host& from, NodeId to, const peer::ObjectRe
   if (vdi->successor != 0 && request.oid.is_data() && request.oid.index() < vdi->moved)
     fail("a guest writes to an object that has moved");
   if (vdi->sealed && !vdi->unflushed) fail("a guest writes to a sealed snapshot");
-  if (request.op != ObjectOp::write || request.generation != cluster_.state().generation(request.vid)) return;
-  if (context_.plan.level < retries_level && context_.plan.discards_records()) return;
+  check_attempt(request, write);
+}
+
+void OwnerChecker::check_attempt(const peer::ObjectRequest& request, const Write& write) {
+  if (request.generation != cluster_.state().generation(request.vid)) {
+    // This attempt may yet succeed where the earlier one has not.
+    const auto earlier = attempts_.find({request.origin, request.oid.index()});
+    if (earlier != attempts_.end() && earlier->second->taken_by != earlier->second->sent_to) attempts_.erase(earlier);
+    return;
+  }
+  if (context_.plan.level < retries_level && (context_.plan.discards_records() || request.op == ObjectOp::zero)) return;
   const Write* earlier = std::exchange(attempts_[{request.origin, request.oid.index()}], &write);
-  if (earlier && earlier->taken_by == earlier->sent_to) fail("a write is applied again");
+  if (earlier && earlier->taken_by == earlier->sent_to)
+    context_.fail("a change is applied again: " + describe(request));
+}
+
+void OwnerChecker::on_arrived(const Host&, const Arrival& arrival) {
+  if (arrival.request.origin != Origin{} && !arrival.superseded)
+    arrived_.emplace(arrival.request.origin, arrival.request.oid.index());
 }
 
 void OwnerChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {

@@ -2,9 +2,9 @@
 // - One node at a time serves a VDI. A read needs a lease, and waits for overlapping writes.
 // - A client's read does not succeed if both its node and the owner know that its snapshot is deleted.
 // - A version names one write. It goes to no fewer replicas than the minimum, and a guest's never to a sealed snapshot.
-// - A guest's write that all its replicas have taken is not applied again, unless they may have lost it, or
+// - A guest's change that all its replicas have taken is not applied again, unless they may have lost it, or
 //   the format level lets background jobs discard its record.
-// - A guest's write is acknowledged only when the minimum of replicas has had it.
+// - A guest's write is acknowledged only when the minimum of replicas has had it, and some has received it.
 // - An object moves to another redundancy only after the writes to it, and gets none afterwards.
 // - While a former replica is absent, a new erasure-coded object gets a version before its index entry.
 // - A read does not return a write that is still in flight.
@@ -46,6 +46,7 @@ class OwnerChecker final : public Observer {
   void on_answered(const Host& at, const IoDone& done) override;
   void on_sent(const Host& from, const Packet& packet) override;
   void on_delivered(const Host& to, const Packet& packet) override;
+  void on_arrived(const Host& at, const Arrival& arrival) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_stopped(const Host& at, bool power) override;
   void on_committed(const cluster::CommandBody& command) override;
@@ -55,6 +56,7 @@ class OwnerChecker final : public Observer {
   void note_first_change(const IoRequest& request);
   void check_read(const Host& from, NodeId to, const peer::ObjectRequest& request);
   void check_write(const Host& from, NodeId to, const peer::ObjectRequest& request);
+  void check_attempt(const peer::ObjectRequest& request, const Write& write);
   void check_entry(const Host& from, const cluster::Vdi& vdi, const peer::ObjectRequest& request);
   void check_answer(const Host& owner, Vid vid, std::uint64_t offset, std::uint64_t length);
   void check_lock(Vid vid, std::uint64_t lock);
@@ -70,6 +72,7 @@ class OwnerChecker final : public Observer {
   std::map<std::uint64_t, Read> client_reads_;           // by ticket
   std::map<std::pair<NodeId, std::uint64_t>, Read> forwarded_reads_;  // by gateway and id
   std::map<std::uint64_t, std::pair<Vid, std::uint64_t>> exclusive_;  // by ticket: the VDI and its lock
+  std::set<std::pair<Origin, std::uint32_t>> arrived_;                // at a replica of that object, in time
   EarlyData early_;
   std::map<Oid, std::map<NodeId, Version>> reached_;  // the newest that each replica has ever reported
   std::map<std::uint64_t, Origin> client_writes_;     // by ticket

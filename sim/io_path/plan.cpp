@@ -98,7 +98,7 @@ constexpr std::string_view themes[] = {
     "+full +snapshots whole_trims flattens handovers kills coded many",
     "+deletions +clones flattens trims whole_trims jams lags all_power",
     "+deletions +snags clones resizes whole_trims outside",
-    "+deletions +coded cuts snags snapshots",
+    "+deletions +cuts coded snags snapshots",
     "+whole_trims +repeats jams cuts power cleanup small_limits",
     "+whole_trims +snags +repeats coded checks",
     "damage drives coded kills checks repeats",
@@ -109,10 +109,18 @@ constexpr std::string_view themes[] = {
     "+snags +conversions +many cancels",
     "+outside +handovers +lags +many whole_trims holders",
     "+outside +all_power +many +flushes min_copies no_recovery",
-    "+coded +small_limits +many +no_recovery kills cuts cleanup",
+    "+coded +small_limits +many +no_recovery kills cuts cleanup drains",
     "+bad_index +kills misreads snapshots checks",
     "+old_level +kills +cuts power many",
     "drains lags single short_memory small_limits snapshots",
+    "+deletions +snags +clones +outside handovers",
+    "+retries +cancels +kills",
+    "+full +snapshots +whole_trims trims deletions",
+    "+coded +snapshots +kills cuts deletions",
+    "+snags +outside +kills cuts",
+    "+long_absences +single +kills +whole_trims +many",
+    "+deletions +kills +many",
+    "+small_limits +many +cleanup +drains +kills +clones",
 };
 
 std::string word_of(std::string_view name, bool on) { return std::string(name) + (on ? "=1" : "=0"); }
@@ -133,7 +141,7 @@ void turn_on(Plan& plan, Random& random, Group group, std::uint64_t count) {
 void draw_switches(Plan& plan, Random& random, const Words& words) {
   for (const Switch& each : switches)
     if (each.group == Group::other) plan.*each.field = random.below(100) < each.weight;
-  if (random.below(4) == 0) {
+  if (random.below(6) == 0) {
     turn_on(plan, random, Group::work, random.below(3));
     turn_on(plan, random, Group::fault, std::array{1U, 1U, 2U, 2U, 2U, 3U, 3U, 6U}[random.below(8)]);
   } else {
@@ -181,10 +189,14 @@ Plan draw_plan(Random& random, const Words& words) {
   const Level old = below(3) != 0 ? first_level : listing_level;
   if (plan.old_level) plan.level = old;
   plan.redundancy = draw_redundancy(random, plan.coded, plan.single, UINT32_MAX);
-  plan.members = std::max(3U, plan.redundancy.size() + std::max(below(3), plan.drains ? 1U : 0U));
+  plan.members =
+      std::max(3U, plan.redundancy.size() + std::max(below(3), plan.drains || plan.reclaims_in_absences() ? 1U : 0U));
   plan.gateways = plan.outside ? 1 : below(2);
   plan.objects.resize(plan.many ? 5 + below(6) : std::max(1U, below(4)));
   std::iota(plan.objects.begin(), plan.objects.end(), 0U);
+  // An owner's table of idle objects keeps neighbours together.
+  if (plan.small_limits && plan.cleanup)
+    for (std::uint32_t& object : plan.objects) object *= 8;
   if (plan.far) plan.objects.push_back(1024);
   plan.episodes = 4 + below(10);
   plan.depth = std::array{1U, 3U, 6U, 12U}[below(4)];

@@ -60,6 +60,8 @@ struct Plan {
   std::uint32_t depth = 0;  // requests in flight
 
   std::uint64_t used_size() const { return (objects.back() + std::uint64_t{1}) * limits::object_size; }
+  bool converts() const { return conversions || cancels; }
+  bool reclaims_in_absences() const { return many && deletions && has_absences(); }
   bool hides_entries() const { return deletions || resizes; }
   bool discards_records() const { return hides_entries() || conversions; }
   bool has_snapshots() const { return snapshots || hides_entries() || clones || flattens; }

@@ -18,6 +18,7 @@ void RetryChecker::on_hung_up(const Host& at) {
 // An object whose index entry is lost is removed with its data, so a retry must apply its change again. The owner
 // learns of that in the next generation or, if the entry was only on the node that is away, when that returns.
 void RetryChecker::on_stopped(const Host& at, bool power) {
+  std::erase_if(returned_, [&](const auto& each) { return std::get<0>(each) == at.id; });
   if (!power) return;
   forget_changes();
   power_lost_at_ = cluster_.state().applied;
@@ -39,6 +40,8 @@ void RetryChecker::on_sent(const Host& from, const Packet& packet) {
       asked && asked->origin != 0 && (asked->op == Asked::write || asked->op == Asked::zero) &&
       forwarded_[{from.id, asked->origin}])
     context_.fail(from.name() + " retries for a client that is gone: " + describe(packet));
+  if (const auto* reply = std::get_if<peer::GatewayReply>(&packet.message); reply && reply->status == Status::away)
+    returned_.emplace(from.id, packet.to, reply->id);
   const auto* request = std::get_if<peer::ObjectRequest>(&packet.message);
   if (!request || request->asker != peer::Asker::owner || !request->oid.is_data() ||
       !cluster_.state().find(request->vid) || context_.plan.level < retries_level ||
@@ -48,10 +51,28 @@ void RetryChecker::on_sent(const Host& from, const Packet& packet) {
     drop_changes_after(request->oid, objects_[request->oid].is_missing ? Version{} : request->version);
     expect_no_retries(from.state, request->oid, "a removal");
   }
+  if (request->op == ObjectOp::query) {
+    objects_[request->oid].changed_in = 0;
+    objects_[request->oid].to_look_up.clear();
+  }
   if (is_change(*request) || request->op == ObjectOp::pull) objects_[request->oid].is_missing = false;
   if (!is_change(*request) || request->version <= objects_[request->oid].newest) return;
   drop_changes_after(request->oid, request->previous);
+  if (request->origin != Origin{}) {
+    Object& object = objects_[request->oid];
+    if (std::exchange(object.changed_in, request->generation) == request->generation &&
+        object.to_look_up.contains(request->origin))
+      context_.fail("a returned change is not looked up at the replicas: " + describe(packet));
+  }
   if (request->origin != Origin{} && request->generation > power_lost_at_) on_change(from.state, *request);
+}
+
+void RetryChecker::on_delivered(const Host& to, const Packet& packet) {
+  const auto* retry = std::get_if<peer::GatewayRequest>(&packet.message);
+  if (!retry || returned_.erase({to.id, packet.from, retry->id}) == 0) return;
+  for (auto& [oid, object] : objects_)
+    if (oid.vid() == retry->vid && object.changed_in == to.state.generation(retry->vid))
+      object.to_look_up.insert({packet.from, retry->origin});
 }
 
 // Peering may choose the empty object without a write that would show its decision.

@@ -4,6 +4,7 @@
 // - its object is not removed, and its snapshot is not released;
 // - if it is a trim, no write to its range starts.
 // A deleted snapshot is released only after every member has passed its horizon.
+// If an owner has returned a change for an absent replica, it peers each object that has changed before the retry.
 // And a gateway does not retry the request of a client that is gone.
 #pragma once
 #include <deque>
@@ -27,11 +28,14 @@ class RetryChecker final : public Observer {
   struct Object {
     std::vector<Change> changes;  // those that were answered may be missing
     Version newest;
-    std::deque<Origin> recorded;  // in the peering round of `newest`
-    bool is_missing = false;      // at an acting replica, which has not been sent a copy or a change since
+    std::deque<Origin> recorded;   // in the peering round of `newest`
+    bool is_missing = false;       // at an acting replica, which has not been sent a copy or a change since
+    std::uint64_t changed_in = 0;  // the generation of the last change of a guest; 0: it was peered since
+    std::set<Origin> to_look_up;   // returned changes that have come again since
   };
 
   void on_sent(const Host& from, const Packet& packet) override;
+  void on_delivered(const Host& to, const Packet& packet) override;
   void on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) override;
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command) override;
   void on_stopped(const Host& at, bool power) override;
@@ -47,8 +51,9 @@ class RetryChecker final : public Observer {
   Context& context_;
   Cluster& cluster_;
   std::map<Oid, Object> objects_;
-  std::map<Origin, bool> forwarded_;  // true: its client is gone
-  std::uint64_t power_lost_at_ = 0;   // log index
+  std::map<Origin, bool> forwarded_;                              // true: its client is gone
+  std::uint64_t power_lost_at_ = 0;                               // log index
+  std::set<std::tuple<NodeId, NodeId, std::uint64_t>> returned_;  // by owner, gateway and id
   std::set<NodeId> without_power_;
 };
 

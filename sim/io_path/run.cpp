@@ -9,12 +9,14 @@
 #include "sim/io_path/durability.hpp"
 #include "sim/io_path/faults.hpp"
 #include "sim/io_path/forwarding_checker.hpp"
+#include "sim/io_path/index_checker.hpp"
 #include "sim/io_path/leader.hpp"
 #include "sim/io_path/operator.hpp"
 #include "sim/io_path/owner_checker.hpp"
 #include "sim/io_path/peering_checker.hpp"
 #include "sim/io_path/replica_checker.hpp"
 #include "sim/io_path/retry_checker.hpp"
+#include "sim/io_path/sharing_checker.hpp"
 #include "sim/io_path/work_checker.hpp"
 
 namespace sd::sim::io_path {
@@ -25,9 +27,9 @@ constexpr std::uint64_t enough_steps = 5000;  // for the episodes: several plans
 class Run {
  public:
   Run(std::uint64_t seed, const Words& words, TraceSink* sink) : context_(seed, words, sink) {
-    for (Observer* observer :
-         std::initializer_list<Observer*>{&owners_, &peering_, &forwarding_, &collectors_, &replicas_, &retries_,
-                                          &durability_, &work_, &copies_, &guests_, &operator_, &faults_})
+    for (Observer* observer : std::initializer_list<Observer*>{&owners_, &index_, &sharing_, &peering_, &forwarding_,
+                                                               &collectors_, &replicas_, &retries_, &durability_,
+                                                               &work_, &copies_, &guests_, &operator_, &faults_})
       cluster_.observe(*observer);
   }
 
@@ -47,6 +49,7 @@ class Run {
   // True if time has passed.
   bool step() {
     if (const auto seed = Branching::on_step()) context_.random = Random(*seed);
+    ++context_.input;
     copies_.step();
     copies_.check_entries();
     collectors_.step();
@@ -65,6 +68,7 @@ class Run {
 
   void pass(Time time) {
     context_.now += time;
+    ++context_.input;
     auto& timers = context_.timers;
     while (!timers.empty() && timers.begin()->first <= context_.now) timers.extract(timers.begin()).mapped()();
     leader_.tick();
@@ -142,18 +146,32 @@ class Run {
     return !context_.violation;
   }
 
+  void write_layer(bool is_first) {
+    const Plan& plan = context_.plan;
+    if (plan.whole_trims && !is_first && context_.one_in(2))
+      guests_.send_to_each_vdi(Kind::zero);
+    else if (plan.reclaims_in_absences())
+      guests_.use_all_objects();  // some have their replicas on other nodes than their ancestors
+    else
+      guests_.write_to_each_object();
+  }
+
   void prepare() {
-    const bool layered = operator_.needs_snapshots() || (context_.plan.snapshots && context_.one_in(2));
+    const Plan& plan = context_.plan;
+    const bool layered = operator_.needs_snapshots() || (plan.snapshots && context_.one_in(2));
     const std::uint32_t all = layered ? 1 + context_.below(3) : 0;
     for (std::uint32_t layers = all; finish() && layers > 0; --layers) {
-      if (context_.plan.whole_trims && layers < all && context_.one_in(2))
-        guests_.send_to_each_vdi(Kind::zero);
-      else
-        guests_.write_to_each_object();
+      write_layer(layers == all);
       if (finish()) operator_.take_snapshot(guests_.images.front());
     }
-    if (context_.plan.clones && !context_.violation && context_.one_in(2)) operator_.clone(guests_.images.front());
-    if (context_.violation || context_.one_in(2)) return;
+    if (context_.violation) return;
+    if (plan.clones && context_.one_in(2)) {
+      operator_.clone(guests_.images.front());
+      if (plan.deletions && context_.one_in(2)) operator_.take_away(guests_.images.back().vdi()->parent);
+    }
+    // Recovery then takes several scans, and an absent member has only some of the objects.
+    if ((plan.drains && plan.small_limits) || plan.single || plan.reclaims_in_absences()) guests_.use_all_objects();
+    if (context_.one_in(2)) return;
     guests_.write_to_each_object();
     finish();
   }
@@ -168,7 +186,11 @@ class Run {
     steps_per_tick_ = 16u << context_.below(5);
     const Time end =
         context_.now + milliseconds(200) + context_.some_time(seconds(context_.plan.long_absences ? 40 : 10));
-    while (context_.now < end && !context_.violation) step();
+    // Retries should meet the later stages of a conversion too.
+    const auto overtime = [&] {
+      return seconds(context_.plan.retries && !cluster_.state().converting().empty() ? 4 : 0);
+    };
+    while (context_.now < end + overtime() && !context_.violation) step();
     if (context_.one_in(12)) rest();
   }
 
@@ -237,8 +259,13 @@ class Run {
     if (!await([&] { return copies_.find_garbage(false); }, Violation::Class::leak)) return;
     operator_.delete_all_but_first();
     if (!rest() || !read_all()) return;
+    if (context_.plan.small_limits) guests_.use_all_objects();
+    if (!finish()) return;
     guests_.send_to_each_vdi(Kind::zero);
-    if (finish() && await([&] { return copies_.find_garbage(true); }, Violation::Class::leak)) read_all();
+    if (!finish()) return;
+    work_.expect_only_removals(true);
+    if (await([&] { return copies_.find_garbage(true); }, Violation::Class::leak)) read_all();
+    work_.expect_only_removals(false);
   }
 
   Report report() {
@@ -269,6 +296,8 @@ class Run {
   Operator operator_{context_, cluster_, guests_};
   Faults faults_{context_, cluster_, guests_};
   OwnerChecker owners_{context_, cluster_};
+  IndexChecker index_{context_, cluster_};
+  SharingChecker sharing_{context_, cluster_};
   PeeringChecker peering_{context_, cluster_};
   ForwardingChecker forwarding_{context_};
   CollectorChecker collectors_{context_, cluster_};

@@ -40,6 +40,10 @@ void WorkChecker::check_request(const Host& from, const Packet& packet, const pe
   if (idle_objects_ && request.op == ObjectOp::query && request.oid.is_data() && request.oid.index() != 0 &&
       !cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
     fail("a restart makes the owner peer an unchanged object: " + describe(packet));
+  constexpr unsigned most_queries = 6;  // two attempts, each to peer, to see that it is empty, and to clear it
+  if (only_removals_ && request.op == ObjectOp::query && request.oid.is_data() &&
+      ++queries_[{request.oid, packet.to}] > most_queries)
+    fail("the removal of an empty object begins again and again: " + describe(packet));
   // An audit tries each object once. A child that cannot copy a piece tries each of its blocks.
   const std::uint64_t most_page_reads = 40 + vdi->objects();
   if (request.op == ObjectOp::read && !request.oid.is_data() && vdi->frozen == 0 &&

@@ -3,6 +3,7 @@
 //   too long: then it is recovered in full.
 // - The restart of a member makes recovery peer none of the objects that nobody uses meanwhile, unless
 //   empty objects are being removed.
+// - Without faults and guests, the removal of an empty object succeeds after a few queries.
 // - An owner pauses before it reads an unusable index page of a VDI again.
 // - A handover releases its VDI or ends within its timeouts.
 // - Below ranges_level, an unused VDI goes to the node that the ring names, unless that takes seconds.
@@ -19,6 +20,8 @@ class WorkChecker final : public Observer {
   void after_tick();
   // While this is set, guests use only the first object, and the only fault is a restart.
   void expect_idle_objects(bool idle) { idle_objects_ = idle && !has_removals(); }
+  // While this is set, there is no fault and no change, and all objects are empty.
+  void expect_only_removals(bool only) { only_removals_ = only; }
 
  private:
   void on_sent(const Host& from, const Packet& packet) override;
@@ -36,6 +39,8 @@ class WorkChecker final : public Observer {
   Context& context_;
   Cluster& cluster_;
   bool idle_objects_ = false;
+  bool only_removals_ = false;
+  std::map<std::pair<Oid, NodeId>, unsigned> queries_;                         // during those
   std::map<std::pair<std::uint64_t, Vid>, std::vector<ObjectRange>> scanned_;  // by period
   std::map<std::pair<Oid, std::uint32_t>, unsigned> page_reads_;               // since the last tick or request
   std::map<NodeId, Time> handovers_;                                           // when each node began its last one
