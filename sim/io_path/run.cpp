@@ -315,10 +315,7 @@ Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool re
 #ifdef SD_SIM_BUGS
   probes_reached = 0;
 #endif
-  Report refusal;
-  refusal.outcome = Outcome::usage;
-  refusal.what = check_words(words);
-  return refusal.what.empty() ? running::Run(seed, words, sink).run(remember_hashes) : refusal;
+  return running::Run(seed, words, sink).run(remember_hashes);
 }
 
 Plan plan_of(std::uint64_t seed, const Words& words) {

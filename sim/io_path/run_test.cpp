@@ -4,6 +4,7 @@
 #include <malloc.h>
 
 #include "core/base/planted_bug_test.hpp"
+#include "sim/traced_run_test.hpp"
 
 namespace sd::sim::io_path {
 namespace run_test {
@@ -36,16 +37,7 @@ TEST(IoPathSeeds, AlsoOnExtentStores) {
     EXPECT_EQ(run(seed, {"extents=1", "whole_trims=0"}).what, "") << "seed " << seed;
 }
 
-TEST(IoPathSeeds, AreTheSameWithATrace) {
-  struct Counter : TraceSink {
-    void line(Time, std::string_view, std::string_view) override { ++lines; }
-    std::size_t lines = 0;
-  } counter;
-  const std::uint64_t hash = run(2).hash;
-  EXPECT_EQ(run(2, {}, &counter).hash, hash);
-  EXPECT_GT(counter.lines, 0u);
-  EXPECT_NE(run(3).hash, hash);
-}
+TEST(IoPathSeeds, AreTheSameWithATrace) { expect_same_with_trace(io_path::run_seed, " reply "); }
 
 TEST(IoPathWords, WinOverTheSeedUnlessTheyConflict) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
@@ -54,7 +46,7 @@ TEST(IoPathWords, WinOverTheSeedUnlessTheyConflict) {
     EXPECT_FALSE(plan.kills || plan.single || plan.old_level);
   }
   EXPECT_EQ(check_words({"single=1", "damage=1"}), "damage=1 conflicts with single=1");
-  EXPECT_EQ(run(1, {"kills=2"}).outcome, Outcome::usage);
+  EXPECT_NE(check_words({"kills=2"}), "");
 }
 
 // Whether a bug is found does not depend on sanitizers, and looking for it takes them minutes.
