@@ -179,9 +179,9 @@ Blocks CopyChecker::rows_with_data(Oid oid) {
   return rows;
 }
 
-void CopyChecker::check_reclaimed() {
+std::string CopyChecker::find_unreclaimed() {
   const cluster::State& state = cluster_.state();
-  if (state.level < newest_level || state.hidden().empty()) return;
+  if (state.level < newest_level || state.hidden().empty()) return {};
   const std::vector<Oid> named = named_objects();
   for (const Oid oid : named) {
     const cluster::Vdi& vdi = *state.find(oid.vid());
@@ -191,9 +191,9 @@ void CopyChecker::check_reclaimed() {
     const Oid own = Oid::data(child.vid, oid.index());
     if (!child.hidden && child.redundancy(own) == vdi.redundancy(oid) && std::ranges::count(named, own) > 0 &&
         (rows_with_data(oid) & rows_with_data(own)).any())
-      context_.fail("the deleted " + to_string(oid) + " keeps a row that its only child has too",
-                    Violation::Class::leak);
+      return "the deleted " + to_string(oid) + " keeps a row that its only child has too";
   }
+  return {};
 }
 
 bool CopyChecker::has_orphans() {

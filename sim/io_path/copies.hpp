@@ -14,7 +14,7 @@ class CopyChecker final : public Observer {
   void compare_all(bool with_data);
   // Call it at rest, if no guest has written since the last pass over the deleted snapshots began. None of them keeps
   // data in a row in which its only child has some.
-  void check_reclaimed();
+  std::string find_unreclaimed();
   // If recovery has just ended, compares the versions of the objects that nobody has written in this period.
   void step();
   // After a power loss, a guest's write goes only to an object that some member's index names. Call it after each step.

@@ -251,7 +251,13 @@ class Run {
     context_.calm = true;
     faults_.lose_all_power();
     if (!rest()) return false;
-    copies_.check_reclaimed();
+    // A deleted ancestor may have moved a row into the child since the last pass. Then the next one frees it.
+    if (!copies_.find_unreclaimed().empty()) {
+      context_.after(seconds(60), [] {});
+      if (!rest()) return false;
+      if (const std::string left = copies_.find_unreclaimed(); !left.empty())
+        context_.fail(left, Violation::Class::leak);
+    }
     return read_all();
   }
 
