@@ -221,7 +221,8 @@ BlockRun Examination::next_to_zero(const Blocks& blocks) const {
 
 bool Examination::assume_unwritten() {
   const Blocks unreadable = note_.unreadable & note_.fillable;
-  if (unreadable.none() || !task_.may_fill || remains_hash_ != 0 || note_.filled_from != 0) return false;
+  const bool has_existed = note_.filled_from != 0 && !has_only_later_remains_;
+  if (unreadable.none() || !task_.may_fill || remains_hash_ != 0 || has_existed) return false;
   const bool is_unnamed = note_.of_entry && task_.returned && task_.returned->kind < IndexEntry::Kind::lost;
   if (!is_unnamed && !is_awaited_back(parts_.context, note_)) return false;
   LossNote next = note_;
@@ -239,6 +240,8 @@ bool Examination::fill() {
       step_ = Step::gathering;
       LossNote note = note_;
       note.filled_from -= examinations::hash_of(returned_trim());
+      // Remains that were used before are read again, to see which loss they are from.
+      if ((note_.unreadable & note_.fillable).any() && examinations::are_all_back(parts_.context)) note.filled_from = 0;
       reader_ = std::make_unique<RemainsReader>(parts_.context, serial_, oid(), note, task_.holders);
       return true;
     }
@@ -260,6 +263,11 @@ bool Examination::fill() {
 void Examination::on_gathered() {
   const std::unique_ptr<RemainsReader> reader = std::move(reader_);
   if (reader && reader->failed()) return fail();
+  // Remains of a second loss are no sign that the object existed before the first.
+  has_only_later_remains_ =
+      reader && !reader->remains().empty() && std::ranges::all_of(reader->remains(), [&](const Remains& each) {
+        return (note_.unreadable & note_.fillable & ~each.note.own.unreadable).none();
+      });
   const std::optional<SalvagedBlock> trim = returned_trim();
   const std::uint64_t hash = (reader ? reader->hash() : 0) + examinations::hash_of(trim);
   if (hash == 0 || hash == note_.filled_from) return;

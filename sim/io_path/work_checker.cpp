@@ -72,7 +72,8 @@ void WorkChecker::check_scan(const Host& leader, const peer::ScanRequest& scan) 
   const bool is_limited = scan.most_spare != peer::not_degraded;
   if (history.size() > cluster_.options.recovery.periods) {
     if (is_limited) fail("a range with a long history waits for more urgent ones");
-  } else if (!is_limited && cluster::fewest_intact(leader.state, history, redundancy) < redundancy.size()) {
+  } else if (!is_limited && !overdue_.contains(cluster::current_period(leader.state, vdi->pool)) &&
+             cluster::fewest_intact(leader.state, history, redundancy) < redundancy.size()) {
     fail("a scan does not begin with the objects that have the fewest copies");
   }
 }
@@ -87,7 +88,11 @@ void WorkChecker::check_adoption(const Host& from, const peer::GatewayRequest& r
 }
 
 void WorkChecker::on_committed(const cluster::CommandBody&) {
-  if (!cluster_.state().epochs.empty()) epochs_began_.try_emplace(cluster_.state().epoch(), context_.now);
+  const cluster::State& state = cluster_.state();
+  if (state.epochs.empty()) return;
+  epochs_began_.try_emplace(state.epoch(), context_.now);
+  if (cluster::history_of(state, cluster::default_pool).size() > cluster_.options.recovery.periods)
+    overdue_.insert(cluster::current_period(state, cluster::default_pool));
 }
 
 void WorkChecker::on_proposed(const cluster::State& state, const cluster::CommandBody& command) {

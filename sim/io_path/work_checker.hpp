@@ -47,6 +47,7 @@ class WorkChecker final : public Observer {
   std::set<std::pair<NodeId, std::uint64_t>> adoptions_;                       // by sender and id
   std::set<Vid> reserves_;           // to whose owners a replica has confirmed one
   std::set<std::uint64_t> trimmed_;  // objects: a guest's trim may use the reserve too
+  std::set<std::uint64_t> overdue_;  // periods with a long history: a range keeps its turn if that becomes shorter
   std::set<Vid> reported_;           // to some node, as having a lost copy
   std::map<Epoch, Time> epochs_began_;
 };
