@@ -192,7 +192,9 @@ void Server::begin(std::uint64_t id, Served& served) {
     case Op::flush: store.flush(now, id, out); return;
     case Op::fetch_info: {
       // The puller overwrites its copy, so a power loss must not make this one incomplete again.
-      const bool may_be_undone = r.previous != Version{} && context_.copy_ended_at >= context_.copies_flushed_before;
+      // If a first write has replaced an incomplete copy here, even a puller that has nothing could leave no whole one.
+      const bool may_be_undone = std::max(r.previous != Version{} ? context_.copy_ended_at : 0,
+                                          incomplete_replaced_at_) >= context_.copies_flushed_before;
       const bool flushes = (r.fua || may_be_undone) && !SD_BUG(source_not_durable);
       served.step = flushes ? Step::flush_for_puller : Step::look_for_puller;
       flushes ? store.flush(now, id, out) : store.query(now, id, key, out);
@@ -368,6 +370,7 @@ void Server::on_looked_before_write(std::uint64_t id, Served& served, const Stor
       (Context::newest(done).generation < r.version.generation || done.info.incomplete ||
        served.strips.back() != r.strip)) {
     SD_SOMETIMES(true, first_write_voids);
+    if (done.info.incomplete) incomplete_replaced_at_ = context_.now;
     context_.store.remove(context_.now, context_.jobs.insert(member_detail::Ignored{}), {r.oid, served.strips.back()},
                           context_.out->store);
   }

@@ -45,6 +45,7 @@ class Server {
   // requests behind a first write that is being looked into
   std::map<Oid, std::vector<std::pair<NodeId, Request>>> looking_;
   Fences fences_;
+  Time incomplete_replaced_at_ = 0;
   std::deque<Fences::Fence> removed_;  // by removals
 };
 

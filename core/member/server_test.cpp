@@ -156,6 +156,21 @@ TEST(ReplicaPulls, ASourceThatHasJustPulledSurvivesAPowerLoss) {
     });
 }
 
+TEST(ReplicaPulls, ASourceWhoseMarkerWasJustReplacedSurvivesAPowerLoss) {
+  expect_only_bug_breaks(SimBug::source_not_durable, [] {
+    Members m(2);
+    m.place();
+    EXPECT_EQ(m.ask(2, request_for(ObjectRequest::Op::exclude, v1)).status, Status::ok);
+    const Version first{Version::generation_of(epoch_index, 1), 1};
+    EXPECT_EQ(m.ask(2, request_for(ObjectRequest::Op::write, first)).status, Status::ok);
+    ObjectRequest pull = request_for(ObjectRequest::Op::pull, first);
+    pull.source = 2;
+    EXPECT_EQ(m.ask(1, std::move(pull)).status, Status::ok);
+    m.at(2).restart(true);
+    return !m.at(2).query(oid).info.incomplete;
+  });
+}
+
 TEST(ReplicaPulls, ACurrentCopyThatHasCaughtUpSurvivesAPowerLoss) {
   expect_only_bug_breaks(SimBug::source_not_durable, [] {
     Members m(2);

@@ -53,11 +53,12 @@ Next Peering::on_no_space() {
   // A marker takes a little space. On a full drive it is written only when a client needs it.
   const auto full = [&](NodeId member) { return contains(context_.full, member); };
   if (too_few || (!for_client && std::ranges::any_of(without_room_, full))) return wait_for_space();
-  // A later flush counts on every replica that took a write, so the others first make those writes durable.
-  const auto loses_copy = [&](const Answer& answer) {
-    return answer.reply.exists && !answer.reply.incomplete && contains(without_room_, answer.from);
+  // A later flush counts on every replica that took a write, so the others first make those writes durable. A marker
+  // also hides that its replica had nothing, or misses a drive.
+  const auto gets_marker = [&](const Answer& answer) {
+    return (!answer.reply.incomplete || answer.reply.blind_through != 0) && contains(without_room_, answer.from);
   };
-  return std::ranges::any_of(answers_, loses_copy) ? flush(Stage::securing) : exclude();
+  return std::ranges::any_of(answers_, gets_marker) ? flush(Stage::securing) : exclude();
 }
 
 Next Peering::exclude() {
