@@ -54,7 +54,11 @@ endif()
 if(SD_COVERAGE)  # a program writes a profile only if LLVM_PROFILE_FILE is set
   add_compile_options(-fprofile-instr-generate=/dev/null -fcoverage-mapping
                       -fprofile-list=${CMAKE_SOURCE_DIR}/scripts/toolchain/counted-code.txt)
-  add_link_options(-fprofile-instr-generate)
+  add_link_options(-fprofile-instr-generate LINKER:-plugin-opt=cache-dir=${CMAKE_BINARY_DIR}/lto-cache)
+  find_library(MIMALLOC mimalloc)  # a tenth more runs
+  if(MIMALLOC)
+    link_libraries(${MIMALLOC})
+  endif()
   add_compile_definitions(SD_COVERAGE)
 endif()
 include_directories(${CMAKE_SOURCE_DIR})

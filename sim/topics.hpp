@@ -50,7 +50,7 @@ inline constexpr Topic topics[] = {
   {2, "vhost=1 depth=16 burst=16 ops=200 aims=acknowledgement gap_ms=100 length_ms=100", "crash crash power_storage"},
   {2, "vhost=1 holders=1 guests=2 readers=0 depth=16 burst=16 ops=300 latency_max=8000000 length_ms=100",
    "kill crash power_storage reconnect"},
-  {1, "io_limits=1 moves=1 depth=16 ops=400", "reconnect slow_reader"},
+  {3, "io_limits=1 moves=1 depth=16 ops=400", "reconnect reconnect slow_reader"},
   // The control plane
   {4, "ops=10 length_ms=2500 gap_ms=200 chaos_ms=10000 aims=proposal,epoch",
    "clog clog partition one_way pause leader_pair crash stop stall slow_net drift clock_jump"},

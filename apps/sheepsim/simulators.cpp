@@ -50,12 +50,12 @@ SimulatorInfo::Switches switches(std::uint64_t seed, const Words& words) {
 
 constexpr SimulatorInfo rows[] = {
     {SimulatorId::cluster, "cluster",
-     "run one cluster: the default, except that --search and --measure use all simulators", 17, run_seed,
+     "run one cluster: the default, except that --search and --measure use all simulators", 19, run_seed,
      check_cluster_words, describe_cluster, nullptr},
     {SimulatorId::protection, "protection", "run two clusters with a mirror, groups, schedules and the trash", 9,
      with_archive<protection::run_seed>, protection::check_words, describe_plan<protection::plan_of>,
      switches<protection::plan_of>},
-    {SimulatorId::disasters, "disasters", "exceed the redundancy, and let an operator follow the advice", 13,
+    {SimulatorId::disasters, "disasters", "exceed the redundancy, and let an operator follow the advice", 14,
      with_archive<disasters::run_seed>, disasters::check_words, describe_plan<disasters::plan_of>,
      switches<disasters::plan_of>},
     {SimulatorId::io_path, "io-path", "run only the I/O path, and reorder, lose and repeat single messages", 27,
@@ -65,7 +65,7 @@ constexpr SimulatorInfo rows[] = {
     {SimulatorId::cluster_log, "cluster-log", "run only the replicated state, with random and late commands", 4,
      cluster_log::run_seed, cluster_log::check_words, describe_plan<cluster_log::plan_of>,
      switches<cluster_log::plan_of>},
-    {SimulatorId::replicas, "replicas", "run only replicas and their drives, for a scripted owner", 8,
+    {SimulatorId::replicas, "replicas", "run only replicas and their drives, for a scripted owner", 5,
      replicas::run_seed, replicas::check_words, describe_plan<replicas::plan_of>, switches<replicas::plan_of>},
     {SimulatorId::incidents, "incidents", "run a quiet cluster through one incident at a time, with strict checks", 17,
      incidents::run_seed, incidents::check_words, describe_plan<incidents::plan_of>, switches<incidents::plan_of>},

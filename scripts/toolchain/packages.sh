@@ -37,7 +37,7 @@ for_ci=(
   # checking packages and their units, systems to install them on; a browser for the monitor's page
   lintian man-db systemd python3-seccomp debootstrap 'chromium-headless-shell|chromium|chromium-browser'
 )
-for_tests=("${for_ci[@]}" libdpdk-dev dpdk)
+for_tests=("${for_ci[@]}" libdpdk-dev dpdk libmimalloc-dev)
 for_guests=("${for_tests[@]}" seabios busybox-static cpio libvirt-{daemon,daemon-driver-qemu,clients})
 for_long_tests=("${for_guests[@]}" g++-aarch64-linux-gnu "${for_image[@]}" socat)
 

@@ -219,6 +219,7 @@ bool Operator::salvage(NodeMachine& host, Drive drive) {
     return hardware_.discard(drive), true;  // nothing is lost
   }
   const std::string path = NodeMachine::drive_path(drive.first, drive.second);
+  const std::uint64_t began_at = state.applied, losses_before = state.losses.size();
   if (!order("salvages " + path + " at " + host.name(),
              client::NodeDiskChange{path, client::DiskChange::plug, {.salvage = true}}, &host))
     return false;
@@ -226,8 +227,14 @@ bool Operator::salvage(NodeMachine& host, Drive drive) {
     return host.running() ? status_of(host).disks.back().state : DiskStatus::State::refused;
   };
   if (stage_.until([&] { return state_of_drive() != DiskStatus::State::starting; }, seconds(20)) &&
-      state_of_drive() == DiskStatus::State::gone)
+      state_of_drive() == DiskStatus::State::gone) {
+    // Only a log that has taken its note is sure to have every loss that this drive could fill.
+    const auto& losses = stage_.main().state().losses;
+    const auto is_new = [&](const auto& each) { return each.second.noted_at > began_at; };
+    if (losses.size() == losses_before && std::ranges::none_of(losses, is_new))
+      stage_.fail("a salvage succeeds without a sign that the log still takes entries");
     hardware_.on_salvaged(drive);
+  }
   const std::string why = host.running() ? status_of(host).disks.back().why : "";
   if (why.contains("keep the drive")) return hardware_.keep(drive), true;
   // Such as that of a replacement that never joined. Its data, if it has any, still counts as surviving.

@@ -120,6 +120,7 @@ constexpr std::string_view themes[] = {
     "+snags +outside +kills cuts",
     "+long_absences +single +kills +whole_trims +many",
     "+deletions +kills +many",
+    "+old_level +deletions +whole_trims kills drains",
     "+small_limits +many +cleanup +drains +kills +clones",
 };
 

@@ -41,12 +41,12 @@ class Life {
 
   void step() {
     if (plan_.disasters && one_in(40)) return lose_many();
-    if (one_in(3)) return change_a_node();
-    if (one_in(8)) return sync(pick());
+    if (one_in(calm_)) return change_a_node();
+    if (one_in(4 * sloth_)) return sync(pick());
     if (!ready_) return peer();
-    if (one_in(2)) return write();
+    if (!one_in(sloth_)) return write();
     flush();
-    if (writers_ == all_.acting() && one_in(2)) all_.mark_clean();
+    if (writers_ == all_.acting() && one_in(sloth_)) all_.mark_clean();
   }
 
  private:
@@ -138,6 +138,7 @@ class Life {
   }
 
   void start(NodeId id) {
+    sync(id);
     all_.nodes.at(id).up = true;
     all_.nodes.at(id).started_at = all_.log_index + 1;
   }
@@ -262,6 +263,8 @@ class Life {
         exclude(id);
         continue;
       }
+      for (const NodeId source : sources)
+        if (all_.nodes.at(source).synced.incomplete) sync(source);
       if (is_cut_off()) {
         trace("begins a copy", id);
         copy.interrupted = copy.versions.size() == 1 && (copy.incomplete ? copy.interrupted : copy != Copy{});
@@ -279,7 +282,7 @@ class Life {
   void exclude(NodeId id) {
     trace("is excluded", id);
     take(writers_, id);
-    if (copy_at(id) != Copy{} && !copy_at(id).incomplete)
+    if (!copy_at(id).incomplete)
       for (const NodeId other : writers_) sync(other);
     copy_at(id) = {{{Version::generation_of(all_.log_index, 0), 0}}, strips_[id], true};
     sync(id);
@@ -289,7 +292,8 @@ class Life {
   Random& random_;
   Report& report_;
   TraceSink* sink_;
-  const std::uint64_t haste_ = 3 + random_.below(10);
+  // Each life has its own odds against an interruption, a change of a node, and a flush or clean mark.
+  const std::uint64_t haste_ = 3 + random_.below(10), calm_ = 2 + random_.below(3), sloth_ = 2U << 2 * random_.below(3);
   const Redundancy redundancy_ = draw_redundancy();
   Replicas all_{redundancy_, redundancy_.size() + random_.below(plan_.moves ? 3 : 1)};
   Checker checker_{all_, report_};
