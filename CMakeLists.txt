@@ -226,11 +226,11 @@ sd_folder(core_monitor core/services/monitor O0 core_api core_base core_health c
 
 sd_folder(sim_cluster_log sim/cluster_log O1 core_base core_cluster core_health sim)
 sd_folder(sim_disasters sim/disasters O1 core_admin core_api core_base core_cluster core_compat core_health core_mirror core_node core_store sim sim_protection)
-sd_folder(sim_incidents sim/incidents O1 core_base core_health sim)
+sd_folder(sim_incidents sim/incidents O1 core_base core_control core_health core_raft sim)
 sd_folder(sim_io_path sim/io_path O1 core_background core_base core_cluster core_ec core_gateway core_member core_peer core_recovery core_replication core_store core_volume sim)
 sd_folder(sim_protection sim/protection O1 core_api core_backup core_cluster core_compat core_health core_mirror core_nbd sim)
 sd_folder(sim_replicas sim/replicas O1 core_base core_cluster core_drives core_ec core_member core_peer core_store sim)
-sd_folder(sim_store sim/store O1 core_store sim)
+sd_folder(sim_store sim/store O1 core_base core_store sim)
 sd_folder(sim_streams sim/streams O1 core_base core_cluster core_datagram core_front core_nbd core_vhost sim)
 sd_folder(sim_verdicts sim/verdicts O1 core_base core_replication sim)
 sd_folder(sim sim O2 core_access core_api core_base core_cluster core_compat core_datagram core_drives core_ec core_file_io core_health core_nbd core_node core_peer core_raft core_replication core_space core_store core_vhost)

@@ -323,11 +323,12 @@ TEST(ReplicaWithLostWrites, IsNotExcusedByAnEarlierDeclarationOfItsDrive) {
   Members m(1);
   m.set_level(disasters_level);
   m.admit_owner();
-  m.place();
+  constexpr Incarnation first_start = Incarnation{1} << 32;
+  m.place(first_start);
   m.disks(1).miss(epoch_index);
   m.disks(1).set_declared_lost(true);
   EXPECT_EQ(query(m).cause, ObjectReply::Cause::drives_declared_lost);
-  m.disks(1).set_lost_writes(1);
+  m.disks(1).set_lost_writes(first_start);
   EXPECT_EQ(query(m).cause, ObjectReply::Cause::damage);
 }
 

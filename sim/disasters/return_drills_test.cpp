@@ -52,21 +52,25 @@ TEST(ReturnedIndex, HidesNoBlockOfASnapshotBeforeItsObjectReturns) {
   });
 }
 
-TEST(ReturnedIndex, OneThatWasLostTwiceHidesNothingOnceAllNodesAreBack) {
-  expect_only_with_bug(SimBug::await_unknown_node, [] {
-    Drill drill({.gateways = 2, .copies = 1, .objects = 12});
-    drill.write({0}, 1);
-    Nodes lost;
-    for (int loss = 0; loss < 2; ++loss) {
-      lost.push_back(drill.index_holder());
-      drill.kill({lost.back()});
-      drill.declare({lost.back()});
+TEST(ReturnedIndex, OneThatWasNeverWrittenAndLostTwiceHidesNothingOnceAllNodesAreBack) {
+  expect_only_with_bug(SimBug::await_unknown_node, []() -> std::string {
+    for (MachineId first = 0; first < 3; ++first) {
+      Drill drill({.gateways = 2, .copies = 1, .objects = 12});
+      drill.begin_reads();
+      drill.kill({first});
+      drill.declare({first});
       drill.rest();
+      if (!drill.has_record()) continue;
+      const MachineId second = drill.index_holder();
+      drill.kill({second});
+      drill.declare({second});
+      drill.rest();
+      drill.start({first, second});
+      drill.rest();
+      drill.expect_right({0});
+      if (!drill.result().empty()) return drill.result();
     }
-    drill.start(lost);
-    drill.rest();
-    drill.expect_right({0});
-    return drill.result();
+    return {};
   });
 }
 

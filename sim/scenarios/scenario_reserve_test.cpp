@@ -289,7 +289,8 @@ std::string reads_beside_a_full_journal_that_is_needed() {
   EXPECT_TRUE(s.came_by(Probe::replica_excluded));
   EXPECT_EQ(s.order(client::NodeDrain{s.status(3 - full).id, true}), "");
   s.run(seconds(1));
-  if (!s.read_all(0)) return "a read fails";
+  for (std::uint32_t i = 0; i < count; ++i)  // one by one, so that markers share no block of the journal
+    if (s.wait(s.ask(OpClass::read, 0, i * Scenario::object, 8)) != Answer::ok) return "a read fails";
   s.empty_disk(full);
   return s.settle();
 }
