@@ -1,6 +1,7 @@
 #include "sim/cluster_log/mirror_agent.hpp"
 
 #include "core/cluster/mirror_cuts.hpp"
+#include "core/cluster/target.hpp"
 
 namespace sd::sim::cluster_log {
 
