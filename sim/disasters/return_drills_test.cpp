@@ -52,25 +52,28 @@ TEST(ReturnedIndex, HidesNoBlockOfASnapshotBeforeItsObjectReturns) {
   });
 }
 
-TEST(ReturnedIndex, OneThatWasNeverWrittenAndLostTwiceHidesNothingOnceAllNodesAreBack) {
-  expect_only_with_bug(SimBug::await_unknown_node, []() -> std::string {
-    for (MachineId first = 0; first < 3; ++first) {
-      Drill drill({.gateways = 2, .copies = 1, .objects = 12});
-      drill.begin_reads();
-      drill.kill({first});
-      drill.declare({first});
-      drill.rest();
-      if (!drill.has_record()) continue;
-      const MachineId second = drill.index_holder();
-      drill.kill({second});
-      drill.declare({second});
-      drill.rest();
-      drill.start({first, second});
-      drill.rest();
-      drill.expect_right({0});
-      if (!drill.result().empty()) return drill.result();
-    }
-    return {};
+// Objects that never existed are written in part while their entries are lost, and then miss a write.
+TEST(ReturnedIndex, AfterTwoLossesNothingIsUnreadableOnceAllNodesAreBack) {
+  expect_only_with_bug(SimBug::await_unknown_node, [] {
+    Drill drill({.nodes = 7, .gateways = 2, .objects = 96});
+    drill.write({0}, 1);
+    Nodes lost = drill.index_holders();
+    drill.kill(lost);
+    drill.declare(lost);
+    drill.rest();
+    drill.write({1});
+    const Nodes second = drill.index_holders();
+    drill.kill({second[0]});
+    drill.write({2});
+    drill.kill({second[1]});
+    drill.start({second[0]});
+    drill.declare({second[1]});
+    drill.rest();
+    lost.push_back(second[1]);
+    drill.start(lost);
+    drill.rest();
+    drill.expect_right({0, 1, 2});
+    return drill.result();
   });
 }
 

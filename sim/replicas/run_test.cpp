@@ -35,16 +35,16 @@ TEST(ReplicasWords, WinOverTheSeed) {
 TEST(ReplicasSeeds, CatchPlantedBugs) {
   const std::vector<RecordedBug> bugs{{SimBug::blind_copy_looks_whole, 32},    {SimBug::damage_blinds_always, 186},
                                       {SimBug::damage_is_leftover, 10},        {SimBug::differences_as_chunk, 6},
-                                      {SimBug::direct_ignores_fences, 23},     {SimBug::direct_write_during_move, 194},
-                                      {SimBug::fence_future_generation, 2},    {SimBug::gone_source_is_unchanged, 2},
-                                      {SimBug::late_pull_completes, 18},       {SimBug::late_removal_takes_marker, 8},
-                                      {SimBug::left_pending_untold, 27},       {SimBug::lost_copy_untold, 3},
-                                      {SimBug::move_ignores_damage, 26},       {SimBug::move_repairs_for_ever, 35},
-                                      {SimBug::old_level_hides_loss, 1},       {SimBug::pulls_share_space, 240},
-                                      {SimBug::query_passes_first, 1},         {SimBug::query_removes_new_copy, 2},
+                                      {SimBug::direct_ignores_fences, 29},     {SimBug::direct_write_during_move, 194},
+                                      {SimBug::fence_future_generation, 2},    {SimBug::gone_source_is_unchanged, 22},
+                                      {SimBug::late_pull_completes, 18},       {SimBug::late_removal_takes_marker, 9},
+                                      {SimBug::left_pending_untold, 42},       {SimBug::lost_copy_untold, 3},
+                                      {SimBug::move_ignores_damage, 26},       {SimBug::move_repairs_for_ever, 71},
+                                      {SimBug::old_level_hides_loss, 1},       {SimBug::pulls_share_space, 345},
+                                      {SimBug::query_passes_first, 1},         {SimBug::query_removes_new_copy, 9},
                                       {SimBug::repair_needs_spare_strip, 6},   {SimBug::repair_unchecked, 1},
                                       {SimBug::restart_renews_drive_loss, 16}, {SimBug::search_for_lost_blocks, 35},
-                                      {SimBug::source_gone_for_good, 479},     {SimBug::stale_store_view, 34}};
+                                      {SimBug::source_gone_for_good, 675},     {SimBug::stale_store_view, 34}};
   for (const RecordedBug& bug : bugs)
     expect_a_seed_catches(bug, 1000, [](std::uint64_t seed) { return run_seed(seed, {}).outcome != Outcome::ok; });
 }

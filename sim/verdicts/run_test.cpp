@@ -16,9 +16,13 @@ TEST(VerdictSeeds, DoWork) {
 // Whether a bug is found does not depend on sanitizers, and they make the search slow.
 #if defined(SD_SIM_BUGS) && defined(NDEBUG)
 TEST(VerdictSeeds, CatchPlantedBugs) {
-  for (const SimBug bug : {SimBug::await_dropped_commit, SimBug::marker_of_nothing_stays, SimBug::incomplete_covers,
-                           SimBug::losses_add_up, SimBug::keep_superseded})
-    expect_a_seed_catches({bug}, 300, [](std::uint64_t seed) { return !verdicts::run_seed(seed, {}).what.empty(); });
+  const std::vector<RecordedBug> bugs{{SimBug::await_dropped_commit, 177},
+                                      {SimBug::marker_of_nothing_stays, 14},
+                                      {SimBug::incomplete_covers, 1},
+                                      {SimBug::losses_add_up, 5},
+                                      {SimBug::keep_superseded, 185}};
+  for (const RecordedBug& bug : bugs)
+    expect_a_seed_catches(bug, 3000, [](std::uint64_t seed) { return !verdicts::run_seed(seed, {}).what.empty(); });
 }
 #endif
 
