@@ -77,6 +77,19 @@ TEST(Peering, RemovesAMisplacedStripWhosePendingWritesNobodyWouldCommit) {
   });
 }
 
+TEST(Peering, TheOnlyCopyIsFlushedBeforeAReplicaThatHasNothingIsExcluded) {
+  PeeringBench bench({1, 1});
+  const NodeId holder = bench.requests().at(0).first;
+  peer::ObjectReply of_full;
+  of_full.generation = bench.generation();
+  bench.reply_to_all([&](NodeId node) { return node == holder ? bench.copy_at(1) : of_full; });
+  of_full.status = Status::no_space;
+  bench.reply_to_all([&](NodeId) { return of_full; });
+  ASSERT_EQ(bench.requests().size(), 1U);
+  EXPECT_EQ(bench.requests().front().first, holder);
+  EXPECT_EQ(bench.requests().front().second.op, peer::ObjectRequest::Op::flush);
+}
+
 TEST(Peering, BelowLevel4AFirstWriteThatAFullReplicaLacksIsNotRead) {
   expect_only_bug_breaks(SimBug::read_droppable_version, [] {
     PeeringBench bench({1, 2}, first_level);

@@ -229,7 +229,7 @@ bool all_heard_or_given_up(const Question& q) {
 }
 
 // A first write is pending, and it is newer than every committed version. So a peering has dropped them all.
-bool began_anew(const Question& q) {
+bool has_later_first_write(const Question& q) {
   if (SD_BUG(await_dropped_first_write)) return false;
   Version committed;
   for (const Answer& answer : q.answers)
@@ -249,8 +249,9 @@ bool newer_were_dropped(const Question& q, Version winner) {
     return answer.blind_through == 0 && !answer.ruined && (is_whole(answer) || is_marker || answer.version <= winner);
   };
   const auto has_losses = [](const Period& period) { return period.forced || !period.given_up.empty(); };
-  return (winner != Version{} || began_anew(q)) && all_heard(q) && std::ranges::all_of(q.answers, is_intact) &&
-         std::ranges::none_of(q.periods, has_losses) && !SD_BUG(await_dropped_commit);
+  return (winner != Version{} || has_later_first_write(q)) && all_heard(q) &&
+         std::ranges::all_of(q.answers, is_intact) && std::ranges::none_of(q.periods, has_losses) &&
+         !SD_BUG(await_dropped_commit);
 }
 
 // Nobody has lost anything durable, and nobody has more than a marker. A copy gives way to a marker only beside a
@@ -260,7 +261,9 @@ bool has_only_markers(const Question& q) {
     return answer.incomplete && answer.version.sequence == 0 && answer.blind_through == 0 && !answer.interrupted &&
            !answer.ruined;
   };
-  return !q.answers.empty() && std::ranges::all_of(q.answers, is_marker) && all_heard(q) &&
+  // Below the level of exclusions, an old release gives the same reply for a drive that it has lost.
+  const auto is_excluded = [](const Answer& answer) { return answer.version.is_marker(); };
+  return std::ranges::any_of(q.answers, is_excluded) && std::ranges::all_of(q.answers, is_marker) && all_heard(q) &&
          std::ranges::none_of(q.periods, [](const Period& period) { return period.forced; });
 }
 

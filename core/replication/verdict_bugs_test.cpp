@@ -116,6 +116,8 @@ TEST(AnExclusionMarker, AtEveryReplicaMeansThatNothingWasFlushed) {
   });
   question.answers.pop_back();
   EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
+  question.answers = {{1, {}, true}, {2, {}, true}};  // as from nodes of an old release that have lost their drives
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
 }
 
 }  // namespace verdict_bugs_test

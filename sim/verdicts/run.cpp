@@ -200,7 +200,7 @@ class Life {
     Verdict verdict = judge(question);
     if (verdict.outcome != Verdict::Outcome::decided && verdict.outcome != Verdict::Outcome::given_up)
       return checker_.judge_wait();
-    if (verdict.outcome == Verdict::Outcome::given_up) {  // the object begins anew
+    if (verdict.outcome == Verdict::Outcome::given_up) {  // the object starts empty
       verdict.winner = {};
       if (plan_.coded) verdict.strips = assign_strips(question, {});
     }
