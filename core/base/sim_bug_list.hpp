@@ -105,7 +105,7 @@
   X(keep_orphans, "an object begins although members hold one of its name that no index names")                       \
   X(forget_absent_orphan, "an entry is set although an absent replica may hold an object that no index names")        \
   X(await_dropped_commit, "an object waits for a version that one strip has committed and a later peering dropped")   \
-  X(await_dropped_first_write, "an object that has begun anew waits for a first write that one strip has committed")  \
+  X(await_dropped_first_write, "an object that was written again waits for a dropped write that one strip has kept")  \
   X(snapshot_decision_unsynced, "a power loss brings an absent replica's write into a snapshot that was read")        \
   X(decision_unsynced, "a second power loss undoes a decision that was made without an absent replica")               \
   X(alarm_forgets_trimmed, "an owner that reloads its VDI after lost writes forgets which objects are empty")         \
