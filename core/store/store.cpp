@@ -307,8 +307,10 @@ Store::~Store() = default;
 bool Store::ready() const { return impl_->ready(); }
 bool Store::failed() const { return impl_->state == Impl::State::failed; }
 void Store::set_space(std::uint64_t free_bytes, std::uint64_t, std::uint64_t free_inodes) {
+  Parts& parts = *impl_->parts;
+  if (free_bytes > impl_->context.space.free || free_inodes > impl_->context.space.free_inodes)
+    parts.write_back.on_more_space();
   // what is not in files yet
-  const Parts& parts = *impl_->parts;
   impl_->context.space = {free_bytes, parts.changes.bytes() + parts.pending.bytes(), free_inodes,
                           impl_->context.has_extents() ? 0 : parts.cache.files_to_create()};
 }

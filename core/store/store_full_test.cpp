@@ -66,6 +66,20 @@ void get_stuck(SmallDrive& t) {
   ASSERT_EQ(t.create(4), Status::no_space);
 }
 
+// The node stops reporting a full drive with the same news.
+TEST(StoreFull, WritesAreTakenAsSoonAsSpaceIsReported) {
+  SmallDrive t(4, 1);
+  get_stuck(t);
+  while (t.store->next_deadline() < t.now + milliseconds(500)) t.step();
+  t.store->set_space(0, 1ull << 41, 0);
+  EXPECT_GT(t.store->next_deadline(), t.now);
+  t.disk.inject = {};
+  t.store->set_space(1ull << 40, 1ull << 41, 100);
+  EXPECT_LE(t.store->next_deadline(), t.now);
+  t.run(100);
+  EXPECT_EQ(t.create(4), Status::ok);
+}
+
 TEST(StoreFull, RemovalsPassARoundThatWaitsForSpace) {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
     SmallDrive t(4 + seed % 4, seed);

@@ -224,6 +224,10 @@ void WriteBack::note_disk_full() {
   retry_deadline_ = context_.now + retry_delay;
 }
 
+void WriteBack::on_more_space() {
+  if (retry_deadline_ != never) retry_deadline_ = context_.now;
+}
+
 void WriteBack::note_space() {
   if (round_->retry.empty() && !(checkpoint_ && checkpoint_->wants_retry())) disk_full_ = false;
 }

@@ -43,6 +43,7 @@ class WriteBack {
 
   // Writes that need space are refused: the disk had none for the round.
   bool disk_full() const { return disk_full_; }
+  void on_more_space();  // such a round is retried at the next tick
   Directories& directories() { return directories_; }
   std::size_t checkpointed_objects() const { return checkpoint_ ? checkpoint_->objects().size() : 0; }
 
