@@ -67,10 +67,21 @@ void BlockPass::pump(Requests& out) {
 }
 
 void BlockPass::tick(Requests& out) {
+  if (step_ == Step::adopt && defer_risky_moves() && unsent_.empty() && in_flight_.empty()) return pump(out);
   for (; !unsent_.empty() && in_flight_.size() < pass_requests_at_once; unsent_.pop_front()) {
     out.emplace_back(++memory_.last_number, unsent_.front().request);
     in_flight_.emplace(memory_.last_number, std::move(unsent_.front()));
   }
+}
+
+// A move waits for its turn, and nodes can come and go meanwhile.
+bool BlockPass::defer_risky_moves() {
+  const std::size_t count = std::erase_if(unsent_, [&](const Sent& move) {
+    const auto index = static_cast<std::uint32_t>(move.request.offset / limits::object_size);
+    return find(move.entry) && !keeps_redundancy(index);
+  });
+  deferred_ = deferred_ || count > 0;
+  return count > 0;
 }
 
 void BlockPass::take(const Sent& sent, Status status, const Payload& payload) {
@@ -393,8 +404,8 @@ bool BlockPass::keeps_redundancy(std::uint32_t index) const {
     });
   };
   const auto at_reader = replicas(path_.back().vid);
-  return replicas(vid_) <= at_reader &&
-         std::ranges::all_of(path_, [&](const auto& id) { return !find(id) || replicas(id.vid) <= at_reader; });
+  const auto has_no_more = [&](const cluster::DiskId& id) { return !find(id) || replicas(id.vid) <= at_reader; };
+  return (replicas(vid_) <= at_reader && std::ranges::all_of(path_, has_no_more)) || SD_BUG(move_to_fewer_replicas);
 }
 
 // Asks the only descendant to copy the next few objects. False if none is left.
@@ -409,7 +420,7 @@ bool BlockPass::offer() {
     if (blocks + wanted.held.count() > blocks_moved_at_once) break;
     object.offered = true;
     if (round_ == Round::rows && wanted.held.none()) continue;
-    if (!keeps_redundancy(first_ + i) && !SD_BUG(move_to_fewer_replicas)) {
+    if (!keeps_redundancy(first_ + i)) {
       deferred_ = true;
       continue;
     }

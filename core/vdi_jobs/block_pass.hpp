@@ -112,6 +112,7 @@ class BlockPass {
   Blocks blocks_in_split_rows(std::uint32_t index, const Object& object) const;
   Layer selection(std::uint32_t index, const Object& object) const;
   bool keeps_redundancy(std::uint32_t index) const;
+  bool defer_risky_moves();
   bool offer();
   void review_moves();
   void end_window();

@@ -135,7 +135,7 @@ void Reclaim::tick(Time now, Effects& out) {
     const std::size_t sent = out.requests.size();
     pass_->tick(out.requests);
     if (out.requests.size() > sent) began_ += now - std::exchange(replied_at_, now);
-    return;
+    return end_block_pass(now);
   }
   if (stage_ == Stage::resting && family_changed()) {
     next_ = std::min(next_, now + first_pause);
