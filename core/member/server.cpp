@@ -20,7 +20,11 @@ using Step = Served::Step;
 
 namespace {
 
-constexpr std::size_t max_removed = 1024;
+void remember(std::deque<Fences::Fence>& recent, Oid oid, std::uint64_t generation) {
+  constexpr std::size_t most = 1024;
+  if (recent.size() == most) recent.pop_front();
+  recent.emplace_back(oid, generation);
+}
 
 // Of a copy or strip, without padding. A parity has as many as the first strip.
 std::uint32_t blocks_of(const cluster::State& state, ObjectKey key) {
@@ -120,10 +124,8 @@ void Server::start(NodeId from, Request&& request, bool copying) {
   if (op == Op::collect && request.previous != Version{} && fences_.refuses(request.oid, request.previous.generation) &&
       !SD_BUG(late_removal_takes_marker))
     return context_.answer(from, context_.reply_to(request, Status::behind, std::nullopt));
-  if (op == Op::collect && request.previous.round() > 0 && request.previous.log_index() == request.generation) {
-    if (removed_.size() == max_removed) removed_.pop_front();
-    removed_.emplace_back(request.oid, request.previous.generation);
-  }
+  if (op == Op::collect && request.previous.round() > 0 && request.previous.log_index() == request.generation)
+    remember(removed_, request.oid, request.previous.generation);
   // A missing object is removed or begins again. A request that was refused above must leave its exclusion in force.
   if (op == Op::collect || op == Op::remove || (changes(request) && request.previous == Version{}))
     context_.reserve.forget(request.oid);
@@ -296,7 +298,7 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
       served.step = Step::done;
       context_.store.flush(context_.now, id, context_.out->store);
       return false;
-    case Step::look_before_write: on_looked_before_write(id, served, done); return false;
+    case Step::look_before_write: return on_looked_before_write(id, served, done);
     case Step::look_at_strips: return next_strip(id, served, std::move(done));
     case Step::each_strip:
       served.strips.pop_back();
@@ -364,8 +366,15 @@ bool Server::next_strip(std::uint64_t id, Served& served, StoreDone&& done) {
   return on_store(id, served, std::move(*served.best));
 }
 
-void Server::on_looked_before_write(std::uint64_t id, Served& served, const StoreDone& done) {
+bool Server::on_looked_before_write(std::uint64_t id, Served& served, const StoreDone& done) {
   const Request& r = served.request;
+  const Oid oid = r.oid;
+  if (done.status == Status::ok && (!Context::is_here(done) || done.info.incomplete) &&
+      served.strips.back() == r.strip && std::ranges::count(begun_, Fences::Fence{oid, r.version.generation}) > 0) {
+    answer(served, Status::behind, done);
+    end_looking(oid);
+    return true;
+  }
   if (done.status == Status::ok && Context::is_here(done) &&
       (Context::newest(done).generation < r.version.generation || done.info.incomplete ||
        served.strips.back() != r.strip)) {
@@ -377,10 +386,15 @@ void Server::on_looked_before_write(std::uint64_t id, Served& served, const Stor
   served.strips.pop_back();
   if (!served.strips.empty()) {
     context_.store.query(context_.now, id, {r.oid, served.strips.back()}, context_.out->store);
-    return;
+    return false;
   }
-  auto queued = looking_.extract(r.oid);
   write(id, served);
+  end_looking(oid);
+  return false;
+}
+
+void Server::end_looking(Oid oid) {
+  auto queued = looking_.extract(oid);
   for (auto& [from, request] : queued.mapped()) start(from, std::move(request), false);
 }
 
@@ -411,6 +425,9 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   reply.chunks = done.chunks;
   reply.journal_full = done.journal_full;
   reply.note = done.note;
+  if (status == Status::ok && changes(r) && r.previous == Version{}) remember(begun_, r.oid, r.version.generation);
+  if (status == Status::ok && (r.op == Op::collect || r.op == Op::remove))
+    std::erase_if(begun_, [&](const Fences::Fence& each) { return each.first == r.oid; });
   if (status == Status::ok && r.op == Op::query) {
     reply.exists = Context::is_here(done);
     reply.only_remains = (!reply.exists || served.perhaps_lost) && context_.store.holds(r.oid.remains());

@@ -2,6 +2,7 @@
 //
 // - A first write of an object is looked into: its owner knows that nothing was ever there, so whatever an earlier
 //   generation left is void. Writes and queries that follow wait behind it.
+// - A repeated first write does not create a copy again that was lost since: that would hide the loss of later writes.
 // - A write of a strip stays pending until its owner says that all members have it for good, or that it never happened.
 // - A query may open a new round of its generation: writes and removals of earlier rounds are refused from then on.
 // - So may a removal, in `previous`: a delayed first write would create the object again. Only recent removals are
@@ -35,7 +36,8 @@ class Server {
   void write(std::uint64_t id, Served& served);
   void remove_strip(std::uint64_t id, Served& served);
   bool next_strip(std::uint64_t id, Served& served, StoreDone&& done);
-  void on_looked_before_write(std::uint64_t id, Served& served, const StoreDone& done);
+  bool on_looked_before_write(std::uint64_t id, Served& served, const StoreDone& done);
+  void end_looking(Oid oid);
   bool on_looked_for_puller(std::uint64_t id, Served& served, StoreDone& done);
   void take_block_map(const Request& request, StoreDone& done) const;
   void answer(Served& served, Status status, const StoreDone& done);
@@ -47,6 +49,7 @@ class Server {
   Fences fences_;
   Time incomplete_replaced_at_ = 0;
   std::deque<Fences::Fence> removed_;  // by removals
+  std::deque<Fences::Fence> begun_;    // by first writes, and not removed since
 };
 
 }  // namespace sd::member_detail

@@ -38,6 +38,15 @@ TEST(ReplicaFences, ADelayedFirstWriteDoesNotUndoARemoval) {
   });
 }
 
+TEST(ReplicaFences, ARepeatedFirstWriteDoesNotHideTheLossOfItsCopy) {
+  Members m(1);
+  EXPECT_TRUE(takes_first_write(m));
+  auto& bench = m.at(1);
+  bench.store->remove(bench.now, ++bench.ticket, oid, bench.fx);
+  ASSERT_EQ(bench.wait(bench.ticket).status, Status::ok);
+  EXPECT_FALSE(takes_first_write(m));
+}
+
 // The removal of an earlier object arrives again, or that of a copy which a check has found to differ.
 TEST(ReplicaFences, ADelayedRemovalLeavesTheMarkerOfAnExclusion) {
   for (const Version round : {Version{v1.generation, 0}, Version{}})
