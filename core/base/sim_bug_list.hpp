@@ -196,6 +196,7 @@
   X(index_returns_to_holes, "an index that returns before its object hides the snapshot's blocks")                    \
   X(returned_trim_is_ignored, "a trim that only an older copy of the index knows stays undone")                       \
   X(absent_node_undoes_trim, "a node that missed a trim ends the loss of an index with the trimmed object")           \
+  X(keep_missed_trim, "recovery ends although a replica still has an object that was trimmed")                        \
   X(trimmed_fill_stays, "trimmed data from a salvaged drive stay when the index returns and ends the loss")           \
   X(guessed_object_is_lost, "a rebuilt index names an object on a guess, which then counts as lost")                  \
   X(outdated_strip_is_awaited, "after a declared loss, an object waits for strips that no node can have")             \
@@ -287,6 +288,7 @@
   X(scan_skips_index, "the recovery scan does not compare index objects")                                             \
   X(scan_without_coverage, "the recovery scan relies on the lists although all replicas of an object may be down")    \
   X(keep_superseded, "a version wins that a node kept to itself while an epoch became clean without it")              \
+  X(first_write_revives, "a superseded version wins after an interrupted first write")                                \
   X(keep_outranking, "a misplaced copy stays newer than the acting replicas, so it is never collected")               \
   X(stale_version_table, "a checkpoint does not record the new version of an object that the table already has")      \
   X(read_overtaken, "a read shows a write that began later and is not acknowledged")                                  \

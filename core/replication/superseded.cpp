@@ -10,33 +10,40 @@ namespace sd::replication {
 
 namespace {
 
-bool was_written_in(const Question& q, std::size_t period) {
+bool was_written_in(const Question& q, std::size_t period, std::uint64_t least_sequence) {
   return std::ranges::any_of(q.answers, [&](const Answer& answer) {
     const std::uint64_t written = answer.version.log_index();
-    return !answer.version.is_marker() && written >= q.periods[period].log_index &&
+    return answer.version.sequence >= least_sequence && written >= q.periods[period].log_index &&
            (period + 1 == q.periods.size() || written < q.periods[period + 1].log_index);
   });
 }
 
 // After the clean epoch, a replica that has restarted may have lost the copy that it was given.
-bool is_witness(const Question& q, const Answer& answer) {
+bool is_witness(const Question& q, const Answer& answer, std::uint64_t least_sequence) {
   if (answer.incomplete) return false;
   for (std::size_t i = 0; i < q.periods.size(); ++i) {
     const Period& period = q.periods[i];
     if (member_set::contains(period.acting, answer.from) && !answer.is_blind(period) &&
-        (i == 0 || (!member_set::contains(period.restarted, answer.from) && was_written_in(q, i))))
+        (i == 0 || (!member_set::contains(period.restarted, answer.from) && was_written_in(q, i, least_sequence))))
       return true;
   }
   return false;
+}
+
+// A first write shows that a peering has found the object empty. That write may still be dropped.
+Version base_of(const Question& q, const Answer& answer) {
+  if (!answer.earlier.empty()) return answer.earlier.front();
+  const bool is_first = answer.version.sequence == 1 && answer.version.log_index() >= q.periods.front().log_index;
+  return is_first && !SD_BUG(first_write_revives) ? Version{} : answer.version;
 }
 
 bool is_superseded(const Question& q, Version version) {
   if (version.log_index() >= q.periods.front().log_index) return false;
   bool older = false;
   for (const Answer& answer : q.answers) {
-    if (!is_witness(q, answer)) continue;
-    if (answer.can_be_at(version)) return false;
-    older = older || (answer.earlier.empty() ? answer.version : answer.earlier.front()) < version;
+    // A replica keeps a copy that has lost against an empty object, until the first write reaches it.
+    if (answer.can_be_at(version) && is_witness(q, answer, 2)) return false;
+    older = older || (base_of(q, answer) < version && is_witness(q, answer, 1));
   }
   return older;
 }

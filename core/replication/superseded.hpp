@@ -7,7 +7,8 @@
 // The clean epoch is the record. Each of its acting replicas durably held the chosen version of every object, or
 // nothing of an object that did not exist. So did the replicas of a later epoch before the object was written in it.
 // These replicas are the *witnesses*. A version from before the history is superseded if a witness is at an older one
-// and no witness has it.
+// and no witness has it. A first write is the exception in both: it shows that the object was found empty, and replicas
+// that it has not reached still hold what has lost.
 #pragma once
 #include "core/replication/verdict.hpp"
 

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/planted_bug_test.hpp"
+
 namespace sd::replication {
 namespace superseded_test {
 
@@ -25,6 +27,14 @@ Version winner(Question q) {
 TEST(Superseded, AVersionThatTheCleanEpochLacksLoses) {
   EXPECT_EQ(winner(returned({{1, at(5, 8)}, {2, at(5, 7)}, {3, at(5, 7)}})), at(5, 7));
   EXPECT_EQ(winner(returned({{1, at(5, 1)}, {2, {}}, {3, {}}})), Version{});
+}
+
+// The record of an empty object has reached only node 2, which has restarted since.
+TEST(Superseded, AnInterruptedFirstWriteBringsNoOlderVersionBack) {
+  Question q = returned({{1, at(5, 1)}, {2, at(20, 1)}});
+  q.periods = {{10, {2}, {2}, {}}, {20, {1, 2}, {2}, {}}, {30, {1, 2}, {}, {}}};
+  q.acting = q.places = {1, 2};
+  expect_only_bug_breaks(SimBug::first_write_revives, [&] { return winner(q) == Version{}; });
 }
 
 TEST(Superseded, AVersionThatOneWitnessHasStays) {

@@ -210,11 +210,13 @@ bool lacking_outside(const Question& q, Version winner) {
   });
 }
 
-// Whether everybody has answered who may hold anything of the object.
-bool all_heard(const Question& q) {
+// Whether everybody has answered who may hold anything of the object, from this version on.
+bool all_heard(const Question& q, Version since = {}) {
   const auto heard = [&](NodeId m) { return std::ranges::find(q.answers, m, &Answer::from) != q.answers.end(); };
-  for (std::size_t i = 0; i < q.periods.size(); ++i)
-    if (!over_before_the_disk(q, i) && !std::ranges::all_of(q.periods[i].acting, heard)) return false;
+  for (std::size_t i = 0; i < q.periods.size(); ++i) {
+    const bool is_earlier = i + 1 < q.periods.size() && q.periods[i + 1].log_index <= since.log_index();
+    if (!is_earlier && !over_before_the_disk(q, i) && !std::ranges::all_of(q.periods[i].acting, heard)) return false;
+  }
   return true;
 }
 
@@ -249,7 +251,7 @@ bool newer_were_dropped(const Question& q, Version winner) {
     return answer.blind_through == 0 && !answer.ruined && (is_whole(answer) || is_marker || answer.version <= winner);
   };
   const auto has_losses = [](const Period& period) { return period.forced || !period.given_up.empty(); };
-  return (winner != Version{} || has_later_first_write(q)) && all_heard(q) &&
+  return (winner != Version{} || has_later_first_write(q)) && all_heard(q, winner) &&
          std::ranges::all_of(q.answers, is_intact) && std::ranges::none_of(q.periods, has_losses) &&
          !SD_BUG(await_dropped_commit);
 }
@@ -263,11 +265,16 @@ bool has_only_markers(const Question& q) {
   };
   // Below the level of exclusions, an old release gives the same reply for a drive that it has lost.
   const auto is_excluded = [](const Answer& answer) { return answer.version.is_marker(); };
-  return std::ranges::any_of(q.answers, is_excluded) && std::ranges::all_of(q.answers, is_marker) && all_heard(q) &&
-         std::ranges::none_of(q.periods, [](const Period& period) { return period.forced; });
+  return std::ranges::any_of(q.answers, is_excluded) && std::ranges::all_of(q.answers, is_marker) && all_heard(q);
 }
 
-Verdict judge_as_unwritten(Question q) {
+Verdict judge_markers(Question q) {
+  // After a forced recovery, the history may lack a replica.
+  if (std::ranges::any_of(q.periods, &Period::forced)) {
+    Verdict verdict;
+    if (q.declared_at != 0) verdict.outcome = Verdict::Outcome::given_up;
+    return verdict;
+  }
   for (Answer& answer : q.answers) answer = {answer.from, {}};
   Verdict verdict = judge(q);
   verdict.final = false;  // the record of the decision replaces the markers
@@ -428,7 +435,7 @@ bool shows_unacknowledged(const Question& q, const Answer& answer, Version versi
 
 Verdict judge(const Question& q) {
   if (const std::optional<Question> explained = with_drives_explained(q)) return judge(*explained);
-  if (has_only_markers(q) && !SD_BUG(await_bare_markers)) return judge_as_unwritten(q);
+  if (has_only_markers(q) && !SD_BUG(await_bare_markers)) return judge_markers(q);
   Verdict verdict;
   const bool coded = q.redundancy.coded();
   const auto newest_of_all = newest(q, true);

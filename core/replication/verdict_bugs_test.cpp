@@ -22,6 +22,22 @@ TEST(AnInterruptedCommit, IsUndoneUnlessAReplicaHasLostState) {
   EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
 }
 
+TEST(AnInterruptedCommit, WaitsOnlyForReplicasThatMayHaveIt) {
+  const Version kept{Version::generation_of(10, 0), 7}, dropped{kept.generation, 8};
+  const auto outcome_with_absent_node_in = [&](std::uint64_t log_index) {
+    Question question;
+    question.redundancy = {2, 1};
+    question.acting = question.places = {1, 2, 3};
+    question.periods = {
+        {5, {1, 2, 3}, {1}, {}}, {10, {1, 2, 3}, {1}, {}}, {20, {2, 3}, {}, {}}, {30, {1, 2, 3}, {}, {}}};
+    std::ranges::find(question.periods, log_index, &Period::log_index)->acting = {4, 2, 3};
+    question.answers = {{1, dropped, false, 1}, {2, kept, false, 2}, {3, kept, false, 3}};
+    return judge(question).outcome;
+  };
+  EXPECT_EQ(outcome_with_absent_node_in(5), Verdict::Outcome::decided);
+  EXPECT_EQ(outcome_with_absent_node_in(20), Verdict::Outcome::no_whole_copy);
+}
+
 TEST(AnInterruptedCommit, IsUndoneBesideAnIncompleteStripThatCannotHaveHadIt) {
   const Version older{Version::generation_of(10, 0), 2}, kept{older.generation, 7}, dropped{older.generation, 8};
   const auto outcome_beside = [&](const Answer& incomplete) {
@@ -114,6 +130,10 @@ TEST(AnExclusionMarker, AtEveryReplicaMeansThatNothingWasFlushed) {
     const Verdict verdict = judge(question);
     return verdict.outcome == Verdict::Outcome::decided && verdict.winner == Version{} && !verdict.final;
   });
+  Question forced = question;
+  forced.periods[0].forced = true;
+  forced.declared_at = 20;
+  EXPECT_EQ(judge(forced).outcome, Verdict::Outcome::given_up);
   question.answers.pop_back();
   EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
   question.answers = {{1, {}, true}, {2, {}, true}};  // as from nodes of an old release that have lost their drives

@@ -1,5 +1,7 @@
 #include "sim/verdicts/checker.hpp"
 
+#include <algorithm>
+
 #include "core/replication/member_set.hpp"
 
 namespace sd::sim::verdicts {
@@ -41,6 +43,13 @@ void Checker::judge_decision(const replication::Question& question, const replic
     expect(all_.declared_at != 0, Outcome::durability, "peering gives data up although no loss was declared");
     flushed_ = served_ = std::nullopt;
   }
+  // A copy with further, unacknowledged writes is better than none.
+  const auto has_flushed = [&](const auto& each) {
+    const Node& node = each.second;
+    return !node.declared_lost && !node.copy.incomplete && keeps(node.copy.newest(), *flushed_);
+  };
+  if (flushed_ && !all_.redundancy.coded() && std::ranges::none_of(all_.nodes, has_flushed))
+    flushed_->writes_before = 0;
   if (question.patience_over || holders_.size() < all_.redundancy.data) served_ = flushed_;
   expect(!flushed_ || keeps(verdict.winner, *flushed_), Outcome::durability, "peering undoes what was flushed");
   expect(!served_ || keeps(verdict.winner, *served_), Outcome::durability,

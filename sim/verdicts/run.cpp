@@ -37,11 +37,18 @@ using replication::Verdict;
 class Life {
  public:
   Life(const Plan& plan, Random& random, Report& report, TraceSink* sink)
-      : plan_(plan), random_(random), report_(report), sink_(sink) {}
+      : plan_(plan), random_(random), report_(report), sink_(sink) {
+    // Release 0.3.0 excluded a replica without flushing the others, so a power loss could leave only markers.
+    if (plan.full && one_in(16))
+      for (const NodeId id : all_.acting()) exclude(id);
+  }
+
+  // An object is new only once, so many lives end with its first write.
+  [[nodiscard]] bool is_over() const { return is_brief_ && ready_ && *ready_ != Version{}; }
 
   void step() {
     if (plan_.disasters && one_in(40)) return lose_many();
-    if (one_in(calm_)) return change_a_node();
+    if (all_.acting().size() < all_.redundancy.data || one_in(calm_)) return change_a_node();
     if (one_in(4 * sloth_)) return sync(pick());
     if (!ready_) return peer();
     if (!one_in(sloth_)) return write();
@@ -70,7 +77,8 @@ class Life {
   // --- Failures
 
   void change_a_node() {
-    const NodeId id = pick();
+    NodeId id = pick();
+    if (all_.nodes.at(id).up) id = pick();  // few nodes are down at a time
     Node& node = all_.nodes.at(id);
     if (plan_.moves && !node.up && id != all_.ring.back() && one_in(3)) {
       std::iter_swap(std::ranges::find(all_.ring, id), all_.ring.end() - 1);
@@ -113,6 +121,11 @@ class Life {
     if (!plan_.power || one_in(3)) return;
     trace("loses power", id);
     if (std::exchange(node.copy, node.synced) != node.synced) checker_.on_copy_lost(id);
+  }
+
+  void stop_now(NodeId id) {
+    stop(id);
+    begin_period();
   }
 
   void lose_drive(NodeId id) {
@@ -160,7 +173,7 @@ class Life {
     const Version previous = *std::exchange(ready_, {});
     const Version version{Version::generation_of(all_.log_index, round_), previous.sequence + 1};
     checker_.on_write(version, previous);
-    const bool completes = !is_cut_off();
+    const bool completes = !is_cut_off() && (!is_brief_ || one_in(4));
     trace(completes ? "writes" : "begins a write");
     for (const NodeId id : writers_) {
       Copy& copy = copy_at(id);
@@ -176,8 +189,7 @@ class Life {
       ready_ = version;
       checker_.on_served(*ready_, writers_);
     } else if (one_in(2)) {
-      stop(writers_[random_.below(writers_.size())]);
-      begin_period();
+      stop_now(writers_[random_.below(writers_.size())]);
     }
   }
 
@@ -193,7 +205,6 @@ class Life {
 
   void peer() {
     Question question = all_.question();
-    if (question.acting.size() < all_.redundancy.data) return;
     question.patience_over = plan_.impatient && one_in(4);
     if (sink_) trace(text_of(question).c_str());
     const bool superseded = replication::drop_superseded(question);
@@ -246,7 +257,9 @@ class Life {
     }
     return std::ranges::all_of(verdict.holders, [&](NodeId id) {
       copy_at(id).commit(verdict.winner);
-      return !is_cut_off();
+      if (!is_cut_off()) return true;
+      if (one_in(2)) stop_now(id);
+      return false;
     });
   }
 
@@ -292,8 +305,10 @@ class Life {
   Random& random_;
   Report& report_;
   TraceSink* sink_;
+  const bool is_brief_ = one_in(2);
   // Each life has its own odds against an interruption, a change of a node, and a flush or clean mark.
-  const std::uint64_t haste_ = 3 + random_.below(10), calm_ = 2 + random_.below(3), sloth_ = 2U << 2 * random_.below(3);
+  const std::uint64_t haste_ = is_brief_ ? 2 : 2 + random_.below(8);
+  const std::uint64_t calm_ = 2 + random_.below(4), sloth_ = 2U << 2 * random_.below(3);
   const Redundancy redundancy_ = draw_redundancy();
   Replicas all_{redundancy_, redundancy_.size() + random_.below(plan_.moves ? 3 : 1)};
   Checker checker_{all_, report_};
@@ -316,7 +331,7 @@ Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool re
   for (unsigned life = 0; life < lives_per_run && report.outcome == Outcome::ok; ++life) {
     if (sink) sink->line(0, "plan", "a new object");
     lives::Life object(plan, random, report, sink);
-    for (unsigned step = 0; step < steps_per_life && report.outcome == Outcome::ok; ++step) {
+    for (unsigned step = 0; step < steps_per_life && !object.is_over() && report.outcome == Outcome::ok; ++step) {
       if (const auto branch = Branching::on_step()) random = Random(*branch);
       object.step();
       hash.fold(report.operations + (report.faults << 20));
