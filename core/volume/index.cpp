@@ -314,13 +314,19 @@ void Index::take_back(std::uint32_t index) {
              {Drop::Of::unwritten, 0, missing == 0 ? ObjectMap::tombstone_of(context_.vid) : ObjectMap::Object{}});
 }
 
+void Index::remove_leftover(std::uint32_t index) {
+  if (is_changing(index) || !objects_.forget_named(Oid::data(context_.vid, index))) return;
+  dropping_.emplace(index, Drop{Drop::Of::leftover});
+  clear(index);
+}
+
 void Index::amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker) {
   begin_drop(index, {Drop::Of::amended, asker, ObjectMap::object_of(entry, context_.vid)});
 }
 
 // The entry first: an object that no index names is removed in any case.
 void Index::begin_drop(std::uint32_t index, const Drop& drop) {
-  if (copies_.has(index) || map_.is_writing(index) || drops(index)) return end_drop(index, drop, Status::busy);
+  if (is_changing(index)) return end_drop(index, drop, Status::busy);
   if (drop.of < Drop::Of::shared && !objects_.forget_named(Oid::data(context_.vid, index)))
     return end_drop(index, drop, Status::busy);
   dropping_.emplace(index, drop);
@@ -361,7 +367,8 @@ void Index::end_drop(std::uint32_t index, const Drop& drop, Status status) {
       if (drop.asker != 0) waiters_.dropped(drop.asker, status);
       break;
     case Drop::Of::empty: waiters_.removed(index, status); break;
-    case Drop::Of::unwritten: break;
+    case Drop::Of::unwritten:
+    case Drop::Of::leftover: break;
     case Drop::Of::shared: context_.finish(drop.asker, status); break;
     case Drop::Of::amended: waiters_.amended(drop.asker, status); break;
   }

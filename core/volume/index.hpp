@@ -114,6 +114,8 @@ class Index final : private CopyUps::Host {
   void remove(std::uint32_t index);
   // Likewise for an object that was never written. It reads as before, and no entry names it.
   void take_back(std::uint32_t index);
+  // Removes the copies of an object whose entry is a tombstone already, unless the object is in use.
+  void remove_leftover(std::uint32_t index);
   // Replaces the entry, and leaves the replicas alone; then Waiters::amended.
   void amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t asker);
   // Operations of the index have ended.
@@ -136,6 +138,7 @@ class Index final : private CopyUps::Host {
       lost,       // see lose()
       empty,      // see remove()
       unwritten,  // see take_back()
+      leftover,   // see remove_leftover()
       shared,     // an ancestor's object, which operation `asker` trims whole: there is only the entry to write
       amended,    // see amend()
     } of{};
@@ -143,6 +146,7 @@ class Index final : private CopyUps::Host {
     ObjectMap::Object after{};          // the new entry
     std::vector<std::uint64_t> held{};  // operations
   };
+  bool is_changing(std::uint32_t index) const { return copies_.has(index) || map_.is_writing(index) || drops(index); }
   void begin_drop(std::uint32_t index, const Drop& drop);
   void end_drop(std::uint32_t index, const Drop& drop, Status status);
   std::uint32_t trimmed_length(const replication::Op& op) const;

@@ -138,9 +138,28 @@ bool DiskRecovery::defers(Oid oid) {
     return false;
   const peer::Spare spare = lists_->spare(oid);
   if (spare <= order_->most_spare) return false;
+  defer(oid, spare);
+  return true;
+}
+
+void DiskRecovery::defer(Oid oid, peer::Spare spare) {
   result_.spare = std::exchange(result_.deferred, true) ? std::min(result_.spare, spare) : spare;
   result_.left.include(ObjectRange::of(oid));
-  return true;
+}
+
+// After the clean mark, only the index would show that a replica has missed the trim, and a disaster can take the
+// index. Under a recorded loss, the audit decides what the copy is worth.
+void DiskRecovery::remove_if_trimmed(std::uint32_t index) {
+  const Oid oid = Oid::data(context_.vid, index);
+  const cluster::LossRecord* loss = context_.recorder.record();
+  if (!lists_ || !index_.is_trimmed(index) || (loss && loss->ranges.all().covers(index))) return;
+  const ActingSet acting = context_.acting(oid);
+  const auto is_acting = [&](NodeId node) { return member_set::contains(acting, node); };
+  if (std::ranges::none_of(lists_->holders(oid, context_.generation), is_acting) || SD_BUG(keep_missed_trim)) return;
+  if (order_ && order_->most_spare != peer::not_degraded) return defer(oid, peer::not_degraded);
+  index_.remove_leftover(index);
+  sweep_.found();
+  if (index_.drops(index)) sweep_.open(oid);
 }
 
 // False: the sweep waits.
@@ -214,12 +233,13 @@ bool DiskRecovery::walk_index(std::uint32_t index) {
   if (!read_index(index)) return false;
   if (sweep_.next() != index) return true;
   if (index_.may_have_own(index) && !see_to(index)) return false;
+  if (!index_.may_have_own(index)) remove_if_trimmed(index);
   const std::uint32_t page = ObjectMap::page_of(index);
   sweep_.advance(index_.has_none_in(page) ? ObjectMap::page_entries - index % ObjectMap::page_entries : 1);
   return true;
 }
 
-// The index is read only for an object that needs peering: one that it does not name is left to the collector.
+// The index is read only for an object whose replicas differ. One that it has no entry for is left to the collector.
 bool DiskRecovery::scan_listed_data(std::uint32_t index) {
   const Oid oid = Oid::data(context_.vid, index);
   if (const Oid next = lists_->next(oid); next != oid) {
@@ -229,6 +249,7 @@ bool DiskRecovery::scan_listed_data(std::uint32_t index) {
   if (!skips(oid, lists_->compare(oid))) {
     waits_ = !index_.load(ObjectMap::page_of(index));
     if (waits_ || (index_.may_have_own(index) && !see_to(index))) return false;
+    if (!index_.may_have_own(index)) remove_if_trimmed(index);
   }
   sweep_.advance();
   return true;

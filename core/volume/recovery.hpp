@@ -68,6 +68,8 @@ class DiskRecovery {
   bool is_stalled();
   void leave_the_rest();
   bool defers(Oid oid);
+  void defer(Oid oid, peer::Spare spare);
+  void remove_if_trimmed(std::uint32_t index);
   bool step();
   bool walk_index(std::uint32_t index);
   bool scan_listed_data(std::uint32_t index);

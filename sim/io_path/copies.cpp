@@ -66,6 +66,35 @@ void CopyChecker::on_replied(const Host&, const Arrival& arrival, const peer::Ob
 void CopyChecker::step() {
   if (!std::exchange(marked_, false) || cluster_.state().epochs.size() > 1) return;
   for (const Oid oid : named_objects()) compare_versions(oid, false);
+  for (const auto& [vid, vdi] : cluster_.state().vdis)
+    for (const std::uint32_t object : context_.plan.objects)
+      if (context_.plan.whole_trims && !vdi.deleting && vdi.owner != 0) check_trimmed(Oid::data(vid, object));
+}
+
+// The index has not changed in this period, so the scan has seen the tombstone.
+void CopyChecker::check_trimmed(Oid oid) {
+  constexpr std::uint32_t size = limits::index_entry_size;
+  const Oid index = Oid::index_object(oid.vid(), 0);
+  const ActingSet acting = cluster_.acting(oid), with_index = cluster_.acting(index);
+  const auto holds = [&](NodeId id) {
+    return cluster_.host(id).alive() && cluster_.host(id).member.store().holds(oid);
+  };
+  const auto has_old_data = [&](NodeId id) {
+    const peer::ObjectReply reply = ask(id, ObjectOp::query, oid, 0, 0);
+    return reply.exists && !reply.incomplete && reply.digest != peer::ObjectReply::digest_of_zeros &&
+           reply.newest().log_index() < period_;
+  };
+  const auto has_old_tombstone = [&](NodeId id) {
+    const peer::ObjectReply reply = ask(id, ObjectOp::read, index, oid.index() * size, size);
+    return reply.status == Status::ok && reply.version.log_index() < period_ &&
+           ObjectMap::entries_of(reply.payload, oid.vid()).front() == ObjectMap::tombstone_of(oid.vid());
+  };
+  const auto is_alive = [&](NodeId id) { return cluster_.host(id).alive(); };
+  if (with_index.empty() || std::ranges::none_of(acting, holds) || std::ranges::all_of(acting, holds) ||
+      !std::ranges::all_of(acting, is_alive))
+    return;
+  if (std::ranges::all_of(with_index, has_old_tombstone) && std::ranges::any_of(acting, has_old_data))
+    fail(oid, "was trimmed, and a replica still has its data");
 }
 
 void CopyChecker::on_sent(const Host&, const Packet& packet) {

@@ -15,7 +15,8 @@ class CopyChecker final : public Observer {
   // Call it at rest, if no guest has written since the last pass over the deleted snapshots began. None of them keeps
   // data in a row in which its only child has some.
   std::string find_unreclaimed();
-  // If recovery has just ended, compares the versions of the objects that nobody has written in this period.
+  // If recovery has just ended, compares the versions of the objects that nobody has written in this period. No
+  // replica may still hold an object whose trim it has missed.
   void step();
   // After a power loss, a guest's write goes only to an object that some member's index names. Call it after each step.
   void check_entries();
@@ -32,6 +33,7 @@ class CopyChecker final : public Observer {
   peer::ObjectReply ask(NodeId member, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length,
                         std::size_t strip = 0);
   std::vector<NodeId> compare_versions(Oid oid, bool at_rest);
+  void check_trimmed(Oid oid);
   void check_misplaced(Oid oid, NodeId holder);
   void compare_data(Oid oid, Redundancy redundancy, const std::vector<NodeId>& members, std::uint32_t offset,
                     std::uint32_t length);

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "core/node/node_invariants.hpp"
 #include "sim/scenarios/scenario.hpp"
 #include "sim/with_bug_test.hpp"
 
@@ -258,6 +259,26 @@ std::string old_copy_returns(Level level) {
 
 TEST(TrimmedObject, IsNotBroughtBackByAnAbsentReplica) {
   for (const Level level : {Level{disasters_level - 1}, newest_level}) EXPECT_EQ(old_copy_returns(level), "");
+}
+
+// From the clean mark on, that replica would vouch for its copy if the index were lost.
+TEST(TrimmedObject, LeavesAReturnedReplicaBeforeRecoveryEnds) {
+  for (const Shape& shape : {replicated, Shape{.nodes = 4, .copies = 3, .data_strips = 2}})
+    expect_only_with_bug(SimBug::keep_missed_trim, [&]() -> std::string {
+      Scenario s(shape);
+      fill(s, shape, 4);
+      s.machine(0).order(cluster::SetGrace{600'000});
+      s.stop({2});
+      EXPECT_EQ(s.trim(0, 0, 3 * whole), Answer::ok);
+      EXPECT_TRUE(s.until([&] { return s.objects_on(0, vid_of(s)) == 1; }));
+      s.start({2});
+      EXPECT_TRUE(s.until([&] { return s.serves(2) && s.state(2).epochs.size() == 1; }));
+      std::ptrdiff_t objects = 0;
+      NodeInvariants::each_store(*s.machine(2).node(), [&](std::uint8_t, const Store& store) {
+        objects += std::ranges::count_if(store.objects(), &Oid::is_data);
+      });
+      return objects == 1 ? s.settle() : "a trimmed object stays";
+    });
 }
 
 // Object 0 is trimmed while it is shared, object 1 in pieces, and object 2 after the VDI has written to it.
