@@ -7,7 +7,6 @@
 #include "core/node/node_invariants.hpp"
 #include "core/raft/raft.hpp"
 #include "sim/checkers/clean_marks.hpp"
-#include "sim/checkers/control_rules.hpp"
 #include "sim/checkers/pool_checker.hpp"
 #include "sim/faults/evil.hpp"
 #include "sim/faults/faults.hpp"
@@ -88,8 +87,10 @@ void Checkers::follow_leader(const NodeMachine& machine, Seen& seen) {
     expect(Violation::Class::safety, check_leader(machine, seen.led_commit));
   seen.led_commit = log->commit_index();
   if (log->last_index() <= appended_) return;
-  if (!world_.evil)
+  if (!world_.evil) {
     expect(Violation::Class::safety, check_admissions(machine, appended_, world_.config.lease, world_.nodes));
+    removals_.follow(machine, appended_);
+  }
   appended_ = log->last_index();
   world_.faults->on_moment(Moment::proposal, machine.id());
   world_.stir_guests();
@@ -193,6 +194,7 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
     seen.incarnation = machine.incarnations();
   }
   follow_leader(machine, seen);
+  expect(Violation::Class::safety, removals_.check(machine));
   const std::uint64_t applied = seen.applied;
   check_state(machine, seen);
   if (step % status_every != 0 && seen.applied == applied) return;

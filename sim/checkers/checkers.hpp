@@ -21,6 +21,7 @@
 
 #include "core/cluster/state.hpp"
 #include "core/node/node.hpp"
+#include "sim/checkers/control_rules.hpp"
 #include "sim/checkers/device_model.hpp"
 #include "sim/checkers/floor_checker.hpp"
 
@@ -80,6 +81,7 @@ class Checkers {
   std::map<std::string, std::uint64_t> owner_indices_, lost_through_;
   cluster::State newest_;       // that any node has had; not kept in scripted runs
   std::uint64_t appended_ = 0;  // the highest log index that any node has had
+  ProposedRemovals removals_;
   std::string scratch_;
 };
 

@@ -19,6 +19,17 @@ bool may_hold_unrecovered_writes(const cluster::State& state, NodeId node) {
   return false;
 }
 
+// Those that the leader has appended after that index.
+std::vector<cluster::Command> own_commands(const raft::Raft& log, std::uint64_t after) {
+  std::vector<cluster::Command> commands;
+  for (std::uint64_t index = std::max(after, log.snapshot_index()) + 1; index <= log.last_index(); ++index) {
+    const raft::Entry& entry = log.entry(index);
+    if (entry.term != log.term() || entry.kind != raft::Entry::Kind::command) continue;
+    if (auto command = compat::decode_command(entry.data)) commands.push_back(std::move(*command));
+  }
+  return commands;
+}
+
 }  // namespace
 
 std::string check_leader(const NodeMachine& leader, std::uint64_t committed) {
@@ -51,11 +62,8 @@ std::string check_admissions(const NodeMachine& leader, std::uint64_t appended, 
       return status.incarnation == incarnation && (status.has_lost_log || (own->durable_index() == 0 && !replaces_log));
     });
   };
-  for (std::uint64_t index = std::max(appended, log.snapshot_index()) + 1; index <= log.last_index(); ++index) {
-    const raft::Entry& entry = log.entry(index);
-    if (entry.term != log.term() || entry.kind != raft::Entry::Kind::command) continue;
-    const auto command = compat::decode_command(entry.data);
-    const auto* join = command ? command->body.get_if<cluster::Join>() : nullptr;
+  for (const cluster::Command& command : own_commands(log, appended)) {
+    const auto* join = command.body.get_if<cluster::Join>();
     if (join && lacks_log(join->member.id, join->member.incarnation))
       return leader.name() + " admits a node that holds no log";
     if (const Time now = leader.local_time(); join && log.contact(join->member.id, now) + lease <= now)
@@ -71,6 +79,31 @@ std::string check_lease(const NodeMachine& machine, const cluster::State& newest
   for (const auto& [shard, state] : machine.serving_shards())
     if (state.applied < newest.applied && state.replaced_log.index == newest.replaced_log.index)
       return machine.name() + " still serves after its removal at log index " + std::to_string(newest.applied);
+  return "";
+}
+
+void ProposedRemovals::follow(const NodeMachine& leader, std::uint64_t appended) {
+  const raft::Raft& log = *NodeInvariants::log_of(*leader.node());
+  if (log.term() != term_) members_.clear();
+  term_ = log.term();
+  for (const cluster::Command& command : own_commands(log, appended))
+    if (const auto* remove = command.body.get_if<cluster::Remove>(); remove && !remove->leave) {
+      members_[remove->id] = {remove->incarnation, log.last_index()};
+      for (const auto& [id, incarnation] : remove->with) members_[id] = {incarnation, log.last_index()};
+    }
+}
+
+std::string ProposedRemovals::check(const NodeMachine& machine) {
+  if (members_.empty()) return "";
+  const auto removal = members_.find(machine.standing().id);
+  if (removal == members_.end()) return "";
+  const NodeStatus status = machine.node()->status(machine.local_time());
+  const cluster::State& state = machine.node()->state();
+  const bool has_rejoined = state.applied >= removal->second.index && state.is_up(status.id);
+  if (status.term > term_ || status.incarnation != removal->second.incarnation || has_rejoined)
+    members_.erase(removal);
+  else if (status.term == term_ && status.has_lease)
+    return machine.name() + " holds a lease although its removal was proposed";
   return "";
 }
 

@@ -1,6 +1,7 @@
 // Rules of the control plane. A breach does harm only if further faults follow in a rare order, so each is checked
 // where it is made. Each function returns what is wrong, or an empty string.
 #pragma once
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -22,6 +23,22 @@ std::string check_admissions(const NodeMachine& leader, std::uint64_t appended, 
 
 // No shard serves once any node has applied the removal of its process.
 std::string check_lease(const NodeMachine& machine, const cluster::State& newest);
+
+// A leader proposes a removal only when the member's lease has ended. The member gets no other until it has rejoined or
+// another leader is elected, whether or not the removal is committed.
+class ProposedRemovals {
+ public:
+  void follow(const NodeMachine& leader, std::uint64_t appended);  // its entries after that index
+  std::string check(const NodeMachine& machine);
+
+ private:
+  struct Removal {
+    Incarnation incarnation = 0;
+    std::uint64_t index = 0;
+  };
+  std::uint64_t term_ = 0;  // of the last leader that appended
+  std::map<NodeId, Removal> members_;
+};
 
 // Each member can do the cluster's level, and none goes back to an earlier start. None that recovery may need is called
 // drained, or is forgotten. The loss of an owner makes its pool unclean, since its writes may have reached only some

@@ -112,7 +112,11 @@ void check_nothing_is_undone(Stage& stage, const Image& image, const Readings& b
     const Cell& cell = image.cells[number];
     const Stamp shown = before[number].stamp;
     const bool was_newest = shown != 0 && shown == cell.history.back() && shown == cell.history[cell.flushed];
-    if (was_newest && after[number].kind == Reading::Kind::data && is_wrong(cell, after[number]))
+    // The other half of the block was written later, over older data. A repair can take only whole blocks.
+    const std::size_t other = number ^ 1;
+    const bool gains_later_half = cell.may_be_lost && is_wrong(image.cells[other], before[other]) &&
+                                  !is_wrong(image.cells[other], after[other]) && after[other].stamp > shown;
+    if (was_newest && !gains_later_half && after[number].kind == Reading::Kind::data && is_wrong(cell, after[number]))
       stage.fail("a repair has undone a write: " + describe(image, number, after[number]),
                  Violation::Class::durability);
   }

@@ -18,8 +18,27 @@ class Stranded {
  public:
   explicit Stranded(Stage& stage) : s_(stage) {}
 
+  [[nodiscard]] bool is_possible() const {
+    return owner_ != s_.gateway() && owner_ != s_.leader() && s_.leader() != s_.gateway();
+  }
+
+  // It reaches an object that a conversion has moved, and is retried when that is back.
+  void happen_across_cancellation() {
+    const std::uint8_t copies = s_.entry(0).copies;
+    s_.order(client::SetThrottle{4U << 20, 4U << 20}, next_);
+    s_.order(client::VdiAlterCopy{"vol0", static_cast<std::uint8_t>(copies == 3 ? 2 : 3), 0}, next_);
+    s_.until([&] { return s_.entry(0).successor == 0 || s_.entry(0).moved > 0; }, seconds(20));
+    s_.read(s_.gateway(), first_, 8);
+    const Scenario::Asked change = strand();
+    overwrite();
+    s_.order(client::VdiAlterCopy{"vol0", copies, 0}, next_);
+    s_.order(client::SetThrottle{}, next_);
+    s_.until([&] { return s_.entry(0).moved == 0; }, seconds(20));
+    fail_over();
+    finish(change);
+  }
+
   void happen() {
-    if (owner_ == s_.gateway() || owner_ == s_.leader() || s_.leader() == s_.gateway()) return;
     if (s_.one_in(4)) start_job();
     s_.read(s_.gateway(), first_, 8);  // its connection may be to an earlier process
     s_.write(s_.gateway(), first_, 8);
@@ -32,12 +51,16 @@ class Stranded {
     if (!s_.one_in(3)) start_job();
     if (s_.one_in(2)) s_.run(seconds(s_.below(12)));
     if (!s_.one_in(4)) fail_over();
+    finish(change);
+  }
+
+ private:
+  void finish(const Scenario::Asked& change) {
     s_.heal_network();
     s_.wait(change);
     s_.read(s_.gateway(), first_, 8);
   }
 
- private:
   Scenario::Asked strand() {
     constexpr std::array kinds{OpClass::fua, OpClass::fua, OpClass::fua_zeroes, OpClass::fua_trim};
     const OpClass kind = kinds[s_.below(kinds.size())];
@@ -120,7 +143,41 @@ class Stranded {
 
 }  // namespace gateways
 
-void stranded(Stage& s) { gateways::Stranded(s).happen(); }
+void stranded(Stage& s) {
+  if (gateways::Stranded change(s); change.is_possible()) change.happen();
+}
+
+void cancelled(Stage& s) {
+  constexpr std::uint32_t objects = 24;  // more than a conversion moves in one step
+  gateways::Stranded change(s);
+  if (!change.is_possible() || !s.grow_disk(0, objects).empty()) return;
+  s.reconnect_all();
+  s.write_all(s.owner(0), objects);
+  change.happen_across_cancellation();
+}
+
+// The gateway owns vol1, and is cut off while a snapshot is freed and its number is used again. It may learn all that
+// from one snapshot of the log.
+void absent_owner(Stage& s) {
+  const std::uint32_t gateway = s.gateway(), leader = s.leader();
+  if (s.owner(1) != gateway || leader == gateway) return;
+  s.take_snapshot("vol1", "base");
+  const Vid freed = s.entry(1).vid;
+  for (const char* tag : {"freed", "kept"}) {
+    s.expect(s.write(gateway, 0, 8, 1) == Answer::ok, "a write fails");
+    s.take_snapshot("vol1", tag);
+  }
+  s.reject({gateway}, s.all_but({gateway}));
+  s.await([&] { return !s.member(gateway).up; }, 3 * s.lease_end(), "a silent node stays");
+  s.expect(s.delete_disk("vol1@freed", leader).empty(), "a snapshot cannot be deleted");
+  s.await([&] { return !s.state(leader).find(freed); }, seconds(30), "a deleted snapshot stays");
+  s.order(client::VdiSnapshot{"vol1", "last"}, leader);
+  for (std::uint32_t left = 4 + s.below(8); left > 0; --left) s.order(client::EnableRecover{}, leader);
+  s.heal_network();
+  s.await([&] { return s.serves(gateway); }, seconds(30), "a node does not return");
+  s.read_all(gateway, 1);
+  s.read_all(gateway, 1);  // the first may have used a lost connection
+}
 
 // The gateway owns vol1, and knows more of its index than the replicas have left. The next owner does not.
 void blackout(Stage& s) {

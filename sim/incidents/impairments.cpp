@@ -40,6 +40,26 @@ void slow_drive(Stage& s) {
     s.expect(s.request(OpClass::read, owner, vdi, seconds(5)) < slow_read, "a read waits for a drive that is slow");
 }
 
+// A sidelined node has the only good copy of a block.
+void last_copy(Stage& s) {
+  const std::uint32_t owner = s.owner(0), index = s.below(s.shape.objects);
+  const std::uint64_t sector = index * Scenario::object + 3072;  // no other incident writes there
+  Nodes holders = s.all_but({owner, s.owner(1), s.leader()});
+  std::erase_if(holders, [&](std::uint32_t node) { return !s.holds(node, index); });
+  if (holders.empty()) return;
+  const std::uint32_t victim = holders.front();
+  s.expect(s.write(owner, sector, 8) == Answer::ok && s.flush(owner) == Answer::ok, "a write fails");
+  s.await_write_back();
+  s.expect(s.order(client::DisableRecover{}).empty(), "recovery cannot be disabled");
+  s.disk(victim).config.slow_factor = slowdown;
+  s.machine(owner).order(cluster::Sideline{s.member(victim).id, s.state(owner).epoch()});
+  if (s.until([&] { return s.member(victim).sidelined; }, seconds(1))) {
+    for (const std::uint32_t node : s.all_but({victim})) s.damage(node, sector);
+    s.expect(s.read(owner, sector, 8) == Answer::ok, "a block is unreadable although a sidelined node has it");
+  }
+  s.expect(s.order(client::EnableRecover{}).empty(), "recovery cannot be enabled");
+}
+
 // Nobody is to blame.
 void slow_drives(Stage& s) {
   for (const std::uint32_t node : s.all_but({})) s.disk(node).config.slow_factor = slowdown;

@@ -11,6 +11,7 @@ void slow_link(Stage& s);
 void cut_link(Stage& s);
 void bulk(Stage& s);
 void neighbour(Stage& s);
+void last_copy(Stage& s);
 
 // --- outages.cpp
 void stops(Stage& s);
@@ -28,6 +29,13 @@ void group_cut(Stage& s);
 void emptied(Stage& s);
 void dark_flush(Stage& s);
 void shrink(Stage& s);
+void absent_owner(Stage& s);
+void cancelled(Stage& s);  // vol0 is larger afterwards
+
+// --- jobs.cpp
+void visitors(Stage& s);
+void deletion(Stage& s);
+void lone_writes(Stage& s);
 
 // --- drives.cpp
 void rebuild(Stage& s);

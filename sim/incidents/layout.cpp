@@ -13,7 +13,7 @@ class LostBlock {
     s_.expect(s_.write(owner_, first_, sectors) == Answer::ok && s_.flush(owner_) == Answer::ok, "a write fails");
     s_.await_write_back();
     if (!s_.one_in(4)) take_snapshot();
-    damage();
+    for (std::uint32_t node = 0; node < s_.shape.nodes; ++node) s_.damage(node, lost_);
     if (s_.one_in(2)) convert();
     overwrite();
     if (snapshots_ > 0) s_.until([&] { return !s_.state(owner_).losses.empty(); }, seconds(10));
@@ -29,17 +29,7 @@ class LostBlock {
  private:
   static constexpr std::uint32_t sectors = 64;
 
-  void take_snapshot() {
-    const std::string tag = "s" + std::to_string(++snapshots_);
-    s_.expect(s_.order(client::VdiSnapshot{"vol0", tag}, owner_).empty(), "a snapshot is refused");
-    s_.await([&] { return s_.state(owner_).unsealed().empty(); }, seconds(30), "a snapshot is not completed");
-  }
-
-  void damage() {
-    for (std::uint32_t node = 0; node < s_.shape.nodes; ++node)
-      for (const SimDisk::GuestPage& page : s_.disk(node).guest_pages())
-        if (page.sector == lost_ && page.file.kind != FileKind::journal) s_.disk(node).damage(page, false);
-  }
+  void take_snapshot() { s_.take_snapshot("vol0", "s" + std::to_string(++snapshots_)); }
 
   void convert() {
     const auto copies = static_cast<std::uint8_t>(s_.shape.copies == 3 ? 2 : 3);

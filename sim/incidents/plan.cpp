@@ -14,23 +14,25 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 28},
                           Row{"keys", &Plan::keys, 5},
                           Row{"spare", &Plan::spare, 55},
                           Row{"large", &Plan::large, 30},
-                          Row{"gateway", &Plan::gateway, 28},
-                          Row{"drives", &Plan::drives, 35},
+                          Row{"gateway", &Plan::gateway, 22},
+                          Row{"drives", &Plan::drives, 27},
+                          Row{"jobs", &Plan::jobs, 22},
                           Row{"slow_drive", &Plan::slow_drive, 30},
                           Row{"slow_drives", &Plan::slow_drives, 10},
                           Row{"slow_link", &Plan::slow_link, 30},
-                          Row{"cut_link", &Plan::cut_link, 30},
+                          Row{"cut_link", &Plan::cut_link, 45},
                           Row{"bulk", &Plan::bulk, 25},
                           Row{"neighbour", &Plan::neighbour, 20},
-                          Row{"stops", &Plan::stops, 35},
+                          Row{"stops", &Plan::stops, 42},
                           Row{"cold_start", &Plan::cold_start, 40},
                           Row{"silence", &Plan::silence, 25},
-                          Row{"absence", &Plan::absence, 15},
+                          Row{"absence", &Plan::absence, 22},
                           Row{"scrub", &Plan::scrub, 20},
                           Row{"journal", &Plan::journal, 20},
                           Row{"image", &Plan::image, 12},
                           Row{"parity", &Plan::parity, 50},
                           Row{"crash_loop", &Plan::crash_loop, 20},
+                          Row{"last_copy", &Plan::last_copy, 30},
                           Row{"lost_block", &Plan::lost_block, 35},
                           Row{"spread", &Plan::spread, 25},
                           Row{"forced", &Plan::forced, 15},
@@ -50,6 +52,13 @@ Plan plan_of(std::uint64_t seed, const Words& words) {
   const auto below = [&](std::uint32_t bound) { return static_cast<std::uint32_t>(random.below(bound)); };
   Plan plan = switches.draw(below, words);
   plan.drives = plan.drives && !plan.gateway;
+  plan.jobs = plan.jobs && !plan.gateway && !plan.drives;
+  if (plan.jobs) {
+    plan.coded = plan.coded || below(2) == 0;
+    plan.large = true;  // the objects of a VDI and of its snapshot are on different nodes
+    plan.extents = plan.lost_block = plan.spread = plan.short_log = false;
+  }
+  plan.last_copy = plan.last_copy && plan.spare && !plan.coded;
   if (plan.drives) {
     constexpr std::array<Level, 7> releases{3, 3, 5, 5, newest_level, newest_level, newest_level};
     plan.release = releases.at(below(releases.size()));

@@ -12,10 +12,11 @@ struct Plan {
   bool large = false;    // it has a node more than its objects need
   bool gateway = false;  // a further node stores nothing, and all incidents are those of gateway.cpp
   bool drives = false;   // nodes have several, and the incidents are those of drives.cpp, and a cold start
+  bool jobs = false;     // VDIs follow their guests, and the incidents are those of jobs.cpp
   // The incidents, in random order.
   bool slow_drive = false, slow_drives = false, slow_link = false, cut_link = false, bulk = false, neighbour = false;
   bool stops = false, cold_start = false, silence = false, absence = false, scrub = false;
-  bool journal = false, image = false, parity = false, crash_loop = false;
+  bool journal = false, image = false, parity = false, crash_loop = false, last_copy = false;
   // These follow, since the others do not expect what they leave behind.
   bool lost_block = false, spread = false, forced = false, short_log = false;
 

@@ -23,8 +23,16 @@ constexpr Incident all_incidents[] = {{"slow_drive", &Plan::slow_drive, slow_dri
                                       {"journal", &Plan::journal, journal},
                                       {"image", &Plan::image, image},
                                       {"parity", &Plan::parity, parity},
-                                      {"crash_loop", &Plan::crash_loop, crash_loop}};
+                                      {"crash_loop", &Plan::crash_loop, crash_loop},
+                                      {"last_copy", &Plan::last_copy, last_copy}};
 constexpr Incident last_incidents[] = {{"spread", &Plan::spread, spread}, {"forced", &Plan::forced, forced}};
+
+static NodeLimits limits_of(const Plan& plan, std::uint64_t seed) {
+  NodeLimits limits;
+  if (plan.gateway && seed % 2 == 0) limits.known_objects = 2;
+  if (plan.gateway && seed % 3 != 0) limits.snapshot_threshold = 4;
+  return limits;
+}
 
 static Shape shape_of(const Plan& plan, std::uint64_t seed, TraceSink* sink) {
   return {.nodes = plan.nodes,
@@ -37,7 +45,8 @@ static Shape shape_of(const Plan& plan, std::uint64_t seed, TraceSink* sink) {
           .objects = 6,
           .keys = plan.keys,
           .shards = plan.shards ? 3U : 1U,
-          .limits = plan.gateway && seed % 2 == 0 ? NodeLimits{.known_objects = 2} : NodeLimits{},
+          .follow_delay = plan.jobs ? seconds(1) : Shape{}.follow_delay,
+          .limits = limits_of(plan, seed),
           .release = plan.release,
           .detours = plan.detours,
           .seed = seed,
@@ -68,9 +77,11 @@ static std::vector<Incident> draw_for_gateway(Stage& s) {
     const bool cuts = s.owner(1) == s.gateway() && !s.one_in(3);
     order.push_back(cuts ? Incident{"group_cut", nullptr, group_cut} : Incident{"emptied", nullptr, emptied});
   }
-  order.insert(order.end(), 3 + s.below(4), {"stranded", nullptr, stranded});
+  if (s.one_in(2)) order.push_back({"absent_owner", nullptr, absent_owner});
+  order.insert(order.end(), 3 + s.below(3), {"stranded", nullptr, stranded});
   if (!s.one_in(3)) order.push_back({"shrink", nullptr, shrink});
-  if (!s.one_in(3)) order.push_back({"dark_flush", nullptr, dark_flush});
+  if (!s.one_in(4)) order.push_back({"dark_flush", nullptr, dark_flush});
+  if (s.one_in(3)) order.push_back({"cancelled", nullptr, cancelled});
   return order;
 }
 
@@ -82,6 +93,11 @@ static std::vector<Incident> draw_order(Stage& s) {
     return order;
   }
   if (s.plan.gateway) return draw_for_gateway(s);
+  if (s.plan.jobs) {
+    order = {{"deletion", nullptr, deletion}, {"lone_writes", nullptr, lone_writes}};
+    if (s.one_in(2)) order.insert(order.begin(), {"visitors", nullptr, visitors});
+    return order;
+  }
   for (const Incident& each : all_incidents)
     if (s.plan.*each.planned) order.insert(order.begin() + s.below(order.size() + 1), each);
   for (const Incident& each : last_incidents)

@@ -44,6 +44,9 @@ TEST(Incidents, EachCatchesAPlantedBug) {
       {{SimBug::span_over_known_damage, 1}, {"lost_block"}},
       {{SimBug::collect_ignores_ring, 1}, {"spread"}},
       {{SimBug::admit_without_log, 1}, {"drives"}},
+      {{SimBug::never_ask_sidelined, 1}, {"last_copy", "spare"}},
+      {{SimBug::keep_split_rows, 1}, {"jobs", "coded"}},
+      {{SimBug::follow_at_once, 1}, {"jobs"}},
       {{SimBug::replay_over_failed_write, 1}, {"gateway"}}};
   for (const auto& [bug, names] : cases)
     expect_a_seed_catches(

@@ -97,8 +97,19 @@ void Stage::reconnect_all() {
     for (std::uint32_t vdi = 0; vdi < shape.vdis; ++vdi) reconnect(node, vdi);
 }
 
+void Stage::take_snapshot(const std::string& vdi, const std::string& tag) {
+  const std::uint32_t node = leader() % shape.nodes;
+  expect(order(client::VdiSnapshot{vdi, tag}, node).empty(), "a snapshot is refused");
+  await([&] { return state(node).unsealed().empty(); }, seconds(30), "a snapshot is not completed");
+}
+
+void Stage::damage(std::uint32_t node, std::uint64_t sector) {
+  for (const SimDisk::GuestPage& page : disk(node).guest_pages())
+    if (page.sector == sector && page.file.kind != FileKind::journal) disk(node).damage(page, false);
+}
+
 void Stage::await_write_back() {
-  const auto is_empty = [&](std::uint32_t node) { return status(node).journal_used == 0; };
+  const auto is_empty = [&](std::uint32_t node) { return !machine(node).running() || status(node).journal_used == 0; };
   const Nodes nodes = all_but({});
   await([&] { return std::ranges::all_of(nodes, is_empty); }, seconds(60), "a journal is not written back");
 }

@@ -41,6 +41,8 @@ class Stage : public Scenario {
   void reconnect_all();
 
   // --- The cluster
+  void take_snapshot(const std::string& vdi, const std::string& tag);      // and waits until it is sealed
+  void damage(std::uint32_t node, std::uint64_t sector);                   // its block, in all VDIs
   void await_write_back();                                                 // of all journals
   void crash_at_starts(std::uint32_t node, std::uint32_t starts);          // each time as soon as the start is recorded
   [[nodiscard]] const raft::Raft* log_of(std::uint32_t node) const;        // null until it is loaded

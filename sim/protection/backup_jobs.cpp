@@ -155,8 +155,9 @@ void BackupJobs::check_verdicts(const Attempt& attempt, const backup::JobOutcome
       run.damage = verdict->damage;
     }
     const bool is_whole = restores(run.run, run.tag);
-    if (run.damage.empty() && !is_whole && !has_rot_ && !attempt.disturbed)
-      site_.fail("backup " + run.tag + " counts as good and cannot be restored");
+    const bool is_new = run.run == attempt.job.run && !attempt.was_saved;
+    if (!is_whole && (is_new || run.damage.empty()) && !has_rot_ && !attempt.disturbed)
+      site_.fail("backup " + run.tag + (is_new ? " is new" : " counts as good") + " and cannot be restored");
     if (!run.damage.empty() && !was_damaged_ && archive_->has(run.run))
       site_.fail("backup " + run.tag + " counts as damaged, although nothing is");
   }

@@ -59,7 +59,9 @@ std::string_view check_versions(const Context& context, Model& model, const Arri
   if (!model.binds(arrival)) return {};
   if (const std::string_view broken = check_status(context, arrival, now, reply); !broken.empty()) return broken;
   const bool may_be_incomplete = now.lost_metadata || arrival.before.floor < now.replaced;
-  if (reply.incomplete && reply.generation != 0 && !may_be_incomplete &&
+  // A power loss can leave only the start of a move between drives. The first query removes that.
+  const bool may_meet_leftover = request.op == Op::read && context.plan.drives && arrival.before.floor == Version{};
+  if (reply.incomplete && reply.generation != 0 && !may_be_incomplete && !may_meet_leftover &&
       !is_caused_by_loss(context, model.losses(arrival.at), request))
     return "a copy is incomplete without a cause";
   if (request.op == Op::pull && reply.status == Status::ok && request.version <= arrival.before.excluded)
