@@ -83,7 +83,8 @@ Next Rebuild::on_looked(const StoreDone& done) {
   if (sources_.size() < r.redundancy.data) fail(Status::invalid);
   if (whole && info.version > r.version && info.version != r.previous) fail(Status::behind);
   if (failure_ != Status::ok) return failed();
-  r.incomplete = r.damaged || (info.exists && info.incomplete);
+  has_only_pending_ = !info.exists && !done.pending.empty() && !context_.leftover(done, r.vid);
+  r.incomplete = r.damaged || (info.exists && info.incomplete) || has_only_pending_;
   r.previous = info.version;
   step_ = Step::asking;
   waiting_for_.assign(sources_.begin(), sources_.begin() + r.redundancy.data);
@@ -176,7 +177,14 @@ Next Rebuild::on_differences(NodeId from, Reply&& reply) {
   claim_space(chunks_left_);
   if (failure_ != Status::ok) return failed();
   step_ = Step::marking;
-  mark();
+  const cluster::Vdi* vdi = context_.state.find(request_.vid);
+  if (has_only_pending_ && vdi && context_.state.level >= reserve_level) {
+    // Its writes may have been flushed. Without a version it would pass for a leftover, and then deny them.
+    const Version marker{Version::generation_of(vdi->created_index, 0), 0};
+    context_.store.begin_sync(context_.now, id_, key(), context_.out->store, marker);
+  } else {
+    mark();
+  }
   return {};
 }
 

@@ -267,6 +267,29 @@ TEST(Rebuilding, AStripThatMovesTakesFromItsOldHolderWhatOthersCannotMake) {
   EXPECT_EQ(StoreBench::text(read_block(m.at(4), 1, 0)), m.at(4).pattern(block, 1).text());
 }
 
+// Its first write may have been flushed, so a reply that it has nothing would let peering drop that.
+TEST(Rebuilding, AnInterruptedOneDoesNotDenyTheWritesThatWerePending) {
+  Members m(3, Redundancy{2, 1}.policy());
+  m.set_level(reserve_level);
+  m.admit_owner();
+  m.place();
+  for (const NodeId id : {1, 2, 3}) {
+    const ObjectKey strip{oid, static_cast<std::uint8_t>(id)};
+    m.at(id).prepare(strip, id == 3 ? v1 : v2, {}, Prepare::put, 0, m.at(id).pattern(block, 1));
+    if (id != 3) m.at(id).settle(strip, v2);
+  }
+  m.on_request = [&](NodeId to, const ObjectRequest& request) {
+    if (to != 1 || request.op != ObjectRequest::Op::fetch) return;
+    const Version v3{v2.generation, 3};
+    m.at(1).prepare({oid, 1}, v3, v2, Prepare::put, 0, m.at(1).pattern(block, 9));
+    m.at(1).settle({oid, 1}, v3);
+  };
+  EXPECT_NE(m.ask(3, parity_pull(v2)).status, Status::ok);
+  ObjectRequest query;
+  query.op = ObjectRequest::Op::query;
+  EXPECT_TRUE(m.ask(3, query).incomplete);
+}
+
 // The marker of an exclusion would outrank the new strip, which is of the same generation.
 TEST(Rebuilding, TheStripThatItReplacesStaysRemovedAfterACrash) {
   Members m(3, Redundancy{2, 1}.policy());

@@ -32,8 +32,8 @@ std::string_view check_shown_version(const Context& context, const Arrival& arri
                                      const Reply& reply) {
   const Copy& before = arrival.before;
   const bool is_absent = reply.status == Status::not_found || (arrival.request.op == Op::query && !reply.exists);
-  // A rebuild drops the pending writes of a strip. If it has no others, it then looks like a leftover.
-  if (is_absent && context.plan.coded && before.floor < now.replaced && before.excluded == Version{}) return {};
+  // A rebuild drops the pending writes of a strip. A level without markers cannot tell the rest from a leftover.
+  if (is_absent && context.plan.coded && before.floor < now.replaced && context.plan.level < reserve_level) return {};
   if (is_absent && arrival.request.op == Op::query && (before.is_stored() || now.on_lost_drive))
     return "a replica denies a copy or its marker";
   if (reply.incomplete || (reply.status != Status::ok && !is_absent)) return {};

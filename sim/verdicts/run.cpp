@@ -281,7 +281,10 @@ class Life {
       if (is_cut_off()) {
         trace("begins a copy", id);
         copy.interrupted = copy.versions.size() == 1 && (copy.incomplete ? copy.interrupted : copy != Copy{});
-        copy = {{copy.versions.front()}, strips_[id], true, copy.interrupted};
+        const bool has_only_pending = copy.versions.size() > 1 && copy.versions.front() == Version{};
+        const Version lowest_marker{Version::generation_of(1, 0), 0};
+        copy = {{has_only_pending ? lowest_marker : copy.versions.front()}, strips_[id], true, copy.interrupted};
+        if (copy.newest() == Version{}) copy = {};  // a replica takes that for a leftover, and denies it
         sync(id);
         return false;
       } else {
