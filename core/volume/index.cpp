@@ -327,9 +327,11 @@ void Index::amend(std::uint32_t index, const IndexEntry& entry, std::uint64_t as
 // The entry first: an object that no index names is removed in any case.
 void Index::begin_drop(std::uint32_t index, const Drop& drop) {
   if (is_changing(index)) return end_drop(index, drop, Status::busy);
-  if (drop.of < Drop::Of::shared && !objects_.forget_named(Oid::data(context_.vid, index)))
-    return end_drop(index, drop, Status::busy);
-  dropping_.emplace(index, drop);
+  const Oid oid = Oid::data(context_.vid, index);
+  const replication::Object* object = objects_.find(oid);
+  const bool is_recovering = (object && !object->ready) || context_.shortfall.contains(oid);
+  if (drop.of < Drop::Of::shared && !objects_.forget_named(oid)) return end_drop(index, drop, Status::busy);
+  dropping_.emplace(index, drop).first->second.interrupts_recovery = is_recovering && !objects_.find(oid);
   write_to_index(index, drop.after, Op::Cause::Purpose::drop_entry);
 }
 
@@ -354,6 +356,9 @@ void Index::on_entry_dropped(std::uint32_t index, Status status) {
     failed_drops_.insert_or_assign(index, Drop{of, 0, after});
     drop_again_at_ = context_.now + failed_drop_pause;
   }
+  // The object may stay, and a scan takes one that has left the table for recovered.
+  if (status != Status::ok && dropping_.at(index).interrupts_recovery)
+    objects_.touch(objects_.get(Oid::data(context_.vid, index)));
   if (status == Status::ok && of < Drop::Of::shared)
     clear(index);
   else

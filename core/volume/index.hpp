@@ -145,6 +145,7 @@ class Index final : private CopyUps::Host {
     std::uint64_t asker = 0;            // 0: none
     ObjectMap::Object after{};          // the new entry
     std::vector<std::uint64_t> held{};  // operations
+    bool interrupts_recovery = false;   // of the object
   };
   bool is_changing(std::uint32_t index) const { return copies_.has(index) || map_.is_writing(index) || drops(index); }
   void begin_drop(std::uint32_t index, const Drop& drop);

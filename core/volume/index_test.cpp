@@ -84,6 +84,23 @@ void write_and_fail_to_drop(SparseDisk& disk, IoRequest::Kind kind) {
   disk.before_reply = nullptr;
 }
 
+TEST(IndexEntries, AFailedDropDoesNotEndTheRecoveryOfItsObject) {
+  SparseDisk disk;
+  disk.relabel("a", limits::object_size);
+  disk.write(0);
+  disk.apply(cluster::Remove{3, 1});
+  disk.before_reply = [](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+    if (request.op == peer::ObjectRequest::Op::write && request.length > 0) reply.status = Status::no_space;
+    return request.op != peer::ObjectRequest::Op::query || !request.oid.is_data();
+  };
+  EXPECT_FALSE(disk.recovers_within(milliseconds(500)));
+  EXPECT_EQ(disk.ask(IoRequest::Kind::drop, 0, 1), Status::no_space);
+  EXPECT_FALSE(disk.recovers_within(milliseconds(500)));
+  disk.before_reply = nullptr;
+  disk.run(seconds(1));
+  EXPECT_TRUE(disk.recovers_within(seconds(1)));
+}
+
 // One replica refuses the entry, and peering adopts it from the others.
 TEST(IndexEntries, ADropThatFailsButTakesEffectRemovesItsObject) {
   for (const IoRequest::Kind kind : {IoRequest::Kind::drop, IoRequest::Kind::lose})
