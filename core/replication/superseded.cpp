@@ -30,6 +30,17 @@ bool is_witness(const Question& q, const Answer& answer, std::uint64_t least_seq
   return false;
 }
 
+// A copy that is being replaced still shows what the clean epoch had. That counts only while a better
+// copy may return: one with further, unacknowledged writes is better than none.
+bool is_interrupted_witness(const Question& q, const Answer& answer) {
+  const Period& clean = q.periods.front();
+  const auto is_awaited = [&](NodeId member) {
+    return !member_set::contains(clean.given_up, member) && std::ranges::count(q.answers, member, &Answer::from) == 0;
+  };
+  return answer.interrupted && !q.redundancy.coded() && member_set::contains(clean.acting, answer.from) &&
+         !answer.is_blind(clean) && std::ranges::any_of(clean.acting, is_awaited);
+}
+
 // A first write shows that a peering has found the object empty. That write may still be dropped.
 Version base_of(const Question& q, const Answer& answer) {
   if (!answer.earlier.empty()) return answer.earlier.front();
@@ -42,8 +53,9 @@ bool is_superseded(const Question& q, Version version) {
   bool older = false;
   for (const Answer& answer : q.answers) {
     // A replica keeps a copy that has lost against an empty object, until the first write reaches it.
-    if (answer.can_be_at(version) && is_witness(q, answer, 2)) return false;
-    older = older || (base_of(q, answer) < version && is_witness(q, answer, 1));
+    const bool is_interrupted = is_interrupted_witness(q, answer);
+    if (answer.can_be_at(version) && (is_interrupted || is_witness(q, answer, 2))) return false;
+    older = older || (base_of(q, answer) < version && (is_interrupted || is_witness(q, answer, 1)));
   }
   return older;
 }

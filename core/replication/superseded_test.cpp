@@ -37,6 +37,15 @@ TEST(Superseded, AnInterruptedFirstWriteBringsNoOlderVersionBack) {
   expect_only_bug_breaks(SimBug::first_write_revives, [&] { return winner(q) == Version{}; });
 }
 
+TEST(Superseded, AnInterruptedCopyIsAWitnessWhileAnotherReplicaMayReturn) {
+  Question q = returned({{1, at(5, 8)}, {.from = 2, .version = at(5, 7), .incomplete = true, .interrupted = true}});
+  Question declared = q;
+  EXPECT_TRUE(drop_superseded(q));
+  EXPECT_NE(judge(q).outcome, Verdict::Outcome::decided);
+  declared.periods[0].given_up = {3};
+  EXPECT_EQ(winner(declared), at(5, 8));
+}
+
 TEST(Superseded, AVersionThatOneWitnessHasStays) {
   EXPECT_EQ(winner(returned({{1, at(5, 7)}, {2, {}}, {3, at(5, 7)}})), at(5, 7));
 }
