@@ -86,11 +86,13 @@ void ProposedRemovals::follow(const NodeMachine& leader, std::uint64_t appended)
   const raft::Raft& log = *NodeInvariants::log_of(*leader.node());
   if (log.term() != term_) members_.clear();
   term_ = log.term();
-  for (const cluster::Command& command : own_commands(log, appended))
+  for (const cluster::Command& command : own_commands(log, appended)) {
+    if (const auto* join = command.body.get_if<cluster::Join>()) members_.erase(join->member.id);
     if (const auto* remove = command.body.get_if<cluster::Remove>(); remove && !remove->leave) {
-      members_[remove->id] = {remove->incarnation, log.last_index()};
-      for (const auto& [id, incarnation] : remove->with) members_[id] = {incarnation, log.last_index()};
+      members_[remove->id] = remove->incarnation;
+      for (const auto& [id, incarnation] : remove->with) members_[id] = incarnation;
     }
+  }
 }
 
 std::string ProposedRemovals::check(const NodeMachine& machine) {
@@ -98,9 +100,7 @@ std::string ProposedRemovals::check(const NodeMachine& machine) {
   const auto removal = members_.find(machine.standing().id);
   if (removal == members_.end()) return "";
   const NodeStatus status = machine.node()->status(machine.local_time());
-  const cluster::State& state = machine.node()->state();
-  const bool has_rejoined = state.applied >= removal->second.index && state.is_up(status.id);
-  if (status.term > term_ || status.incarnation != removal->second.incarnation || has_rejoined)
+  if (status.term > term_ || status.incarnation != removal->second)
     members_.erase(removal);
   else if (status.term == term_ && status.has_lease)
     return machine.name() + " holds a lease although its removal was proposed";

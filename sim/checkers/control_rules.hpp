@@ -32,12 +32,8 @@ class ProposedRemovals {
   std::string check(const NodeMachine& machine);
 
  private:
-  struct Removal {
-    Incarnation incarnation = 0;
-    std::uint64_t index = 0;
-  };
   std::uint64_t term_ = 0;  // of the last leader that appended
-  std::map<NodeId, Removal> members_;
+  std::map<NodeId, Incarnation> members_;
 };
 
 // Each member can do the cluster's level, and none goes back to an earlier start. None that recovery may need is called

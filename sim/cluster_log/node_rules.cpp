@@ -1,4 +1,6 @@
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "core/cluster/degradation.hpp"
 #include "core/cluster/domains.hpp"
@@ -107,11 +109,25 @@ std::string check_safe_stop(const Step& step) {
   return "";
 }
 
+// Losing a rack must leave a majority, so the members of one rack count as one domain.
+std::string check_voter_domains(const Step& step) {
+  const State& state = step.after;
+  const auto separates_racks = [](const auto& each) { return each.second.domain == "rack"; };
+  if (!step.command.is<SetPool, SetLabels, Join>() || std::ranges::none_of(state.pools, separates_racks)) return "";
+  const std::map<NodeId, std::uint32_t> domains = voter_domains(state);
+  std::map<std::string_view, std::set<std::uint32_t>> of_racks;
+  for (const auto& [id, member] : state.members)
+    of_racks[location_value(member.labels.location, "rack")].insert(domains.empty() ? member.zone : domains.at(id));
+  const auto is_split = [](const auto& each) { return each.second.size() > 1; };
+  return of_racks.size() >= 3 && std::ranges::any_of(of_racks, is_split) ? "the voters may all be in one rack" : "";
+}
+
 }  // namespace node_rules
 
 std::string check_nodes(const Step& step) {
   using namespace node_rules;
-  for (const auto rule : {check_past, check_labels, check_sideline, check_shortfall, check_safe_stop})
+  for (const auto rule :
+       {check_past, check_labels, check_sideline, check_shortfall, check_safe_stop, check_voter_domains})
     if (std::string wrong = rule(step); !wrong.empty()) return wrong;
   return check_members(step.before, step.after);
 }

@@ -12,7 +12,7 @@ constexpr std::array rows{Row{"members", &Plan::members, 50},     Row{"sidelinin
                           Row{"snapshots", &Plan::snapshots, 45}, Row{"conversions", &Plan::conversions, 40},
                           Row{"locks", &Plan::locks, 30},         Row{"groups", &Plan::groups, 20},
                           Row{"notes", &Plan::notes, 30},         Row{"schedules", &Plan::schedules, 25},
-                          Row{"trash", &Plan::trash, 25},         Row{"mirror", &Plan::mirror, 30},
+                          Row{"trash", &Plan::trash, 25},         Row{"mirror", &Plan::mirror, 40},
                           Row{"old_level", &Plan::old_level, 15}, Row{"jumping_clocks", &Plan::jumping_clocks, 60}};
 constexpr Switches<Plan> switches{rows};
 

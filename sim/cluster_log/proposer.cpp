@@ -19,6 +19,7 @@ const cluster::Vdi* Proposer::snapshot_of(const Vdi& vdi) { return state_.find(v
 
 void Proposer::step() {
   const Plan& plan = context_.plan;
+  if (state_.members.empty()) return propose(new_node());  // all were drained and forgotten
   const Member& member = any_of(state_.members).second;
   if (state_.live_disks().empty()) return create_vdi();
   const Vdi& vdi = *state_.find(any_of(state_.live_disks()).second);

@@ -84,9 +84,16 @@ void Proposer::change_lock(const Vdi& vdi, const Member& member) {
     case 2: return propose(ReserveLock{vdi.vid, known_as, vdi.lock.index});
     case 3: return propose(TransferLock{vdi.vid, known_as, holder, one_of({"", "x", "y"})});
     case 4: return propose(ReadmitHolder{vdi.vid, known_as, holder});
-    case 5: return propose(UnregisterHolder{target_of(state_, vdi), host, state_.applied});
+    case 5: {
+      const std::string leaving = holders.registered.empty() ? host : any_of(holders.registered).holder;
+      return propose(UnregisterHolder{target_of(state_, vdi), leaving, state_.applied});
+    }
     case 6:
-    case 7: return propose(RegisterHolder{target_of(state_, vdi), {host, one_of({"", "g", "g"})}, state_.applied});
+    case 7: {
+      const RegisterHolder add{target_of(state_, vdi), {host, one_of({"", "g", "g"})}, state_.applied};
+      if (one_in(2)) log_.propose(add, true);  // an attempt that has timed out
+      return propose(add);
+    }
     default: break;
   }
   if (!holders.connections.empty() && one_in(2))

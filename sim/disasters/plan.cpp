@@ -24,7 +24,7 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 35},
                           Row{"huge", &Plan::huge, 2},
                           Row{"trims", &Plan::trims, 35},
                           Row{"mirror", &Plan::mirror, 8}};
-constexpr std::array dense_rows{Row{"dense", &Plan::dense, 96},
+constexpr std::array dense_rows{Row{"dense", &Plan::dense, 98},
                                 Row{"indexes", &Plan::indexes, 40},
                                 Row{"late_recovery", &Plan::late_recovery, 25},
                                 Row{"rebuilds", &Plan::rebuilds, 5},

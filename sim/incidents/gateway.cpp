@@ -13,6 +13,21 @@ static void lose_storage_power(Stage& s) {
   s.start(storage);
 }
 
+// While another node writes too, the gateway flushes each write. It keeps them again after a pause.
+static void write_unflushed(Stage& s, std::uint32_t objects) {
+  const std::uint32_t gateway = s.gateway();
+  const auto is_keeper = [&] {
+    const cluster::Keeper& keeper = cluster::keeper_of(s.state(gateway), s.entry(0).known_as);
+    return keeper.may_replay() && keeper.node == s.member(gateway).id;
+  };
+  s.read(gateway, 0, 8);  // its connection may be to an earlier process
+  for (int attempt = 0; attempt < 8 && !is_keeper(); ++attempt) {
+    s.write(gateway, 0, 8);
+    s.run(milliseconds(100));
+  }
+  s.write_all(gateway, objects);
+}
+
 // A change of vol0 that waits between its gateway and the owner. Each step happens to some of them.
 class Stranded {
  public:
@@ -46,10 +61,10 @@ class Stranded {
     const Scenario::Asked change = strand();
     if (s_.one_in(3)) return hang_up();
     if (!s_.one_in(4)) overwrite();
-    if (s_.one_in(2)) lose_reply();
-    if (s_.one_in(2)) displace_records();
+    if (!s_.one_in(3)) lose_reply();
+    if (!s_.one_in(3)) displace_records();
     if (!s_.one_in(3)) start_job();
-    if (s_.one_in(2)) s_.run(seconds(s_.below(12)));
+    if (s_.one_in(2)) s_.run(seconds(s_.below(10)));
     if (!s_.one_in(4)) fail_over();
     finish(change);
   }
@@ -111,13 +126,13 @@ class Stranded {
   // Each of these moves the object, and must take its records along or wait. They may be refused, or time out.
   void start_job() {
     const cluster::Vdi& vdi = *s_.world().newest_state().find("vol0");
-    const std::uint32_t job = s_.below(4);
+    const std::uint32_t job = s_.below(5);
     if (job == 0 || vdi.successor != 0) {
       s_.order(client::VdiAlterCopy{"vol0", static_cast<std::uint8_t>(vdi.copies == 3 ? 2 : 3), 0}, next_);
       return;
     }
     const std::string tag = "s" + std::to_string(s_.world().newest_state().applied);
-    if (!s_.order(client::VdiSnapshot{"vol0", tag}, next_).empty() || job == 1) return;
+    if (!s_.order(client::VdiSnapshot{"vol0", tag}, next_).empty() || job <= 2) return;
     s_.wait(s_.ask(OpClass::fua, owner_, first_, 8), milliseconds(300));
     s_.read(owner_, first_, 8);
     s_.delete_disk("vol0@" + tag, next_);
@@ -250,8 +265,7 @@ void emptied(Stage& s) {
 void dark_flush(Stage& s) {
   const std::uint32_t gateway = s.gateway();
   const Nodes storage = s.all_but({gateway});
-  s.read(gateway, 0, 8);  // its connection may be to an earlier process
-  for (int round = 0; round < 2; ++round) s.write_all(gateway, 3);
+  gateways::write_unflushed(s, 3);
   s.cut_power(storage);
   const Scenario::Asked flush = s.ask(OpClass::flush, gateway, 0, 0);
   s.run(milliseconds(s.below(200)));
@@ -260,6 +274,16 @@ void dark_flush(Stage& s) {
   s.power_off_all();
   s.restore();
   for (std::uint64_t index = 0; index < 3; ++index) s.read(storage.front(), index * Scenario::object, 8);
+}
+
+// Another node overwrites what the gateway keeps, and then the storage nodes lose power. No replay may undo that.
+void dark_overwrite(Stage& s) {
+  const std::uint32_t other = s.all_but({s.gateway()}).front();
+  s.read(other, 0, 8);  // its connection may be to an earlier process
+  gateways::write_unflushed(s, 2);
+  s.wait(s.ask(s.one_in(2) ? OpClass::fua : OpClass::fua_zeroes, other, 0, 8));
+  gateways::lose_storage_power(s);
+  s.read_all(s.gateway());
 }
 
 // The VDI shrinks and grows again while the replay of a write is on its way. The end must read as zeros.

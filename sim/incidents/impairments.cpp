@@ -60,6 +60,26 @@ void last_copy(Stage& s) {
   s.expect(s.order(client::EnableRecover{}).empty(), "recovery cannot be enabled");
 }
 
+// A first write waits for a replica that is cut off. A guest that takes the VDI over meanwhile must not find it without
+// that write, and then with it.
+void takeover(Stage& s) {
+  const std::uint32_t owner = s.owner(0);
+  Nodes replicas = s.all_but({owner, s.leader()});
+  std::erase_if(replicas, [&](std::uint32_t node) { return !s.holds_index(node); });
+  if (replicas.empty()) return;
+  const std::uint32_t away = replicas.front(), next = s.all_but({owner, away}).front();
+  const std::uint64_t first = (1 + s.below(s.shape.objects - 1)) * Scenario::object;
+  s.partition({away}, s.all_but({away}));
+  s.ask(OpClass::write, owner, first, 8);
+  s.run(milliseconds(50));
+  s.expect(s.attach_exclusively(next), "a VDI cannot be attached");
+  for (const Time end = s.now() + 2 * s.lease_end(); s.now() < end && !s.failed(); s.run(milliseconds(200)))
+    s.read(next, first, 8);
+  s.use_plainly(next);
+  s.restore();
+  s.reconnect_all();
+}
+
 // Nobody is to blame.
 void slow_drives(Stage& s) {
   for (const std::uint32_t node : s.all_but({})) s.disk(node).config.slow_factor = slowdown;
@@ -99,6 +119,8 @@ void cut_link(Stage& s) {
     s.one_way({one}, {other});
   else
     s.partition({one}, {other});
+  // One late reply is no reason to blame a node, however long its request waits for another.
+  if (s.one_in(2)) s.pause(s.all_but({one, other}).front(), milliseconds(100));
   const bool stays_out = !s.shape.detours && s.leader() != one && s.leader() != other;
   bool is_out = false;
   const auto is_readmitted = [&] {

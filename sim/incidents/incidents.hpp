@@ -12,6 +12,7 @@ void cut_link(Stage& s);
 void bulk(Stage& s);
 void neighbour(Stage& s);
 void last_copy(Stage& s);
+void takeover(Stage& s);  // only as the first one, while most objects are unwritten
 
 // --- outages.cpp
 void stops(Stage& s);
@@ -28,6 +29,7 @@ void blackout(Stage& s);  // only as the first one, while most objects are unwri
 void group_cut(Stage& s);
 void emptied(Stage& s);
 void dark_flush(Stage& s);
+void dark_overwrite(Stage& s);
 void shrink(Stage& s);
 void absent_owner(Stage& s);
 void cancelled(Stage& s);  // vol0 is larger afterwards

@@ -135,6 +135,7 @@ void lone_writes(Stage& s) {
   s.kill({victim});
   s.heal_network();
   s.await([&] { return !s.member(victim).up && s.leader() < s.shape.nodes; }, seconds(10), "a dead node stays");
+  if (!s.one_in(4)) s.until([&] { return s.state(others.front()).epochs.size() == 1; }, seconds(3));
   s.machine(others.front()).order(cluster::SetWeights{{{s.member(victim).id, 1}}});
   s.run(milliseconds(s.below(2000)));
   s.restore();

@@ -29,6 +29,7 @@ constexpr Incident last_incidents[] = {{"spread", &Plan::spread, spread}, {"forc
 
 static NodeLimits limits_of(const Plan& plan, std::uint64_t seed) {
   NodeLimits limits;
+  if (plan.gateway) limits.shared_ms = 200;
   if (plan.gateway && seed % 2 == 0) limits.known_objects = 2;
   if (plan.gateway && seed % 3 != 0) limits.snapshot_threshold = 4;
   return limits;
@@ -78,10 +79,14 @@ static std::vector<Incident> draw_for_gateway(Stage& s) {
     order.push_back(cuts ? Incident{"group_cut", nullptr, group_cut} : Incident{"emptied", nullptr, emptied});
   }
   if (s.one_in(2)) order.push_back({"absent_owner", nullptr, absent_owner});
+  if (s.one_in(4)) {  // while the leader is still the first one
+    order.push_back({"cancelled", nullptr, cancelled});
+    return order;
+  }
   order.insert(order.end(), 3 + s.below(3), {"stranded", nullptr, stranded});
   if (!s.one_in(3)) order.push_back({"shrink", nullptr, shrink});
   if (!s.one_in(4)) order.push_back({"dark_flush", nullptr, dark_flush});
-  if (s.one_in(3)) order.push_back({"cancelled", nullptr, cancelled});
+  if (s.one_in(2)) order.push_back({"dark_overwrite", nullptr, dark_overwrite});
   return order;
 }
 
@@ -122,6 +127,7 @@ Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool re
   if (remember_hashes) s.world().hash.remember();
   prepare(s);
   if (plan.gateway && s.one_in(3)) blackout(s);
+  if (!plan.gateway && !plan.drives && !plan.jobs && s.one_in(6)) takeover(s);
   const std::vector<Incident> order = draw_order(s);
   for (const Incident& incident : order) {
     s.write_everything();

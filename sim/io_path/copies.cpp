@@ -81,7 +81,7 @@ void CopyChecker::check_trimmed(Oid oid) {
   };
   const auto has_old_data = [&](NodeId id) {
     const peer::ObjectReply reply = ask(id, ObjectOp::query, oid, 0, 0);
-    return reply.exists && !reply.incomplete && reply.digest != peer::ObjectReply::digest_of_zeros &&
+    return reply.version != Version{} && !reply.incomplete && reply.digest != peer::ObjectReply::digest_of_zeros &&
            reply.newest().log_index() < period_;
   };
   const auto has_old_tombstone = [&](NodeId id) {

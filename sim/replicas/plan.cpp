@@ -8,7 +8,7 @@ namespace sd::sim::replicas {
 
 using Row = Switch<Plan>;
 constexpr std::array rows{Row{"coded", &Plan::coded, 45},
-                          Row{"drives", &Plan::drives, 40},
+                          Row{"drives", &Plan::drives, 50},
                           Row{"shards", &Plan::shards, 30},
                           Row{"old_level", &Plan::old_level, 30},
                           Row{"wide", &Plan::wide, 10},
@@ -16,7 +16,7 @@ constexpr std::array rows{Row{"coded", &Plan::coded, 45},
                           Row{"tight", &Plan::tight, 25},
                           Row{"rot", &Plan::rot, 45},
                           Row{"crashes", &Plan::crashes, 40},
-                          Row{"lost_metadata", &Plan::lost_metadata, 25},
+                          Row{"lost_metadata", &Plan::lost_metadata, 40},
                           Row{"lost_writes", &Plan::lost_writes, 35},
                           Row{"lost_drives", &Plan::lost_drives, 15},
                           Row{"removals", &Plan::removals, 45},
