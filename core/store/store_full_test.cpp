@@ -70,7 +70,7 @@ void get_stuck(SmallDrive& t) {
 TEST(StoreFull, WritesAreTakenAsSoonAsSpaceIsReported) {
   SmallDrive t(4, 1);
   get_stuck(t);
-  while (t.store->next_deadline() < t.now + milliseconds(500)) t.step();
+  while (t.disk.in_flight() > 0 || t.store->next_deadline() < t.now + milliseconds(500)) ASSERT_TRUE(t.step());
   t.store->set_space(0, 1ull << 41, 0);
   EXPECT_GT(t.store->next_deadline(), t.now);
   t.disk.inject = {};

@@ -221,7 +221,8 @@ BlockRun Examination::next_to_zero(const Blocks& blocks) const {
 
 bool Examination::assume_unwritten() {
   const Blocks unreadable = note_.unreadable & note_.fillable;
-  const bool has_existed = note_.filled_from != 0 && !has_only_later_remains_;
+  // Remains of a second loss are no sign that the object existed before the first.
+  const bool has_existed = note_.filled_from != 0 && (unreadable & ~unreadable_in_all_remains_).any();
   if (unreadable.none() || !task_.may_fill || remains_hash_ != 0 || has_existed) return false;
   const bool is_unnamed = note_.of_entry && task_.returned && task_.returned->kind < IndexEntry::Kind::lost;
   if (!is_unnamed && !is_awaited_back(parts_.context, note_)) return false;
@@ -263,11 +264,10 @@ bool Examination::fill() {
 void Examination::on_gathered() {
   const std::unique_ptr<RemainsReader> reader = std::move(reader_);
   if (reader && reader->failed()) return fail();
-  // Remains of a second loss are no sign that the object existed before the first.
-  has_only_later_remains_ =
-      reader && !reader->remains().empty() && std::ranges::all_of(reader->remains(), [&](const Remains& each) {
-        return (note_.unreadable & note_.fillable & ~each.note.own.unreadable).none();
-      });
+  if (reader && !reader->remains().empty()) {
+    unreadable_in_all_remains_.set();
+    for (const Remains& each : reader->remains()) unreadable_in_all_remains_ &= each.note.own.unreadable;
+  }
   const std::optional<SalvagedBlock> trim = returned_trim();
   const std::uint64_t hash = (reader ? reader->hash() : 0) + examinations::hash_of(trim);
   if (hash == 0 || hash == note_.filled_from) return;

@@ -105,7 +105,7 @@ class Examination {
   // Of filling:
   std::unique_ptr<RemainsReader> reader_;
   bool gathered_ = false;
-  bool has_only_later_remains_ = false;
+  Blocks unreadable_in_all_remains_;  // none without remains
   std::map<std::uint32_t, SalvagedBlock> salvaged_;
   std::uint64_t remains_hash_ = 0;  // 0: no filling is left to conclude
   Blocks filling_;                  // by the change in flight

@@ -66,7 +66,10 @@ void SharingChecker::on_delivered(const Host& to, const Packet& packet) {
   if (const auto* read = std::get_if<peer::GatewayRequest>(&packet.message);
       read && read->of_client && read->op == peer::GatewayRequest::Op::read)
     received_ = {to.id, context_.input, {packet.from, read->id}};
-  std::erase_if(fetched_, [&](const Fetched& each) { return each.input != context_.input; });
+  constexpr std::size_t most_earlier = 64;
+  if (!fetched_.empty() && fetched_.front().input != context_.input)
+    for (Fetched& each : std::exchange(fetched_, {})) earlier_.push_back(std::move(each));
+  while (earlier_.size() > most_earlier) earlier_.pop_front();
   const auto note = [&](Vid vid, const auto& reply) {
     const auto fetch = fetches_.find({to.id, vid, reply.id});
     if (fetch != fetches_.end()) fetched_.push_back({to.id, context_.input, fetch->second, reply.payload});
@@ -117,15 +120,21 @@ void SharingChecker::check_read(const Host& owner, const Access& read, const Pay
   for (std::size_t at = 0; at < answer.size(); at += limits::sector_size) {
     const Slice sector = answer.part(at, limits::sector_size);
     if (is_zero(sector.bytes())) continue;
-    const auto source = std::ranges::find_if(fetched_.rbegin(), fetched_.rend(), [&](const Fetched& each) {
+    const auto has_sector = [&](const Fetched& each) {
       return each.owner == owner.id &&
              std::ranges::any_of(each.data, [&](const Slice& slice) { return slice.text().contains(sector.text()); });
-    });
+    };
+    const auto source = std::ranges::find_if(fetched_.rbegin(), fetched_.rend(), has_sector);
     if (source == fetched_.rend()) continue;
     const bool has_met = has_met_deletion(owner, source->fetch);
     // A longer fetch may span blocks that the owner takes from a later entry, which can have the same sectors.
     const bool is_one_run = total_size(source->data) < 2 * limits::block_size;
-    if (has_met || (is_one_run && is_overwritten(read, read.offset + at, source->fetch)))
+    // A read in several parts may have this one from an entry that has copied the sector.
+    const auto is_other_source = [&](const Fetched& each) {
+      return each.fetch.vid != source->fetch.vid && has_sector(each);
+    };
+    if ((has_met && std::ranges::none_of(earlier_, is_other_source)) ||
+        (is_one_run && is_overwritten(read, read.offset + at, source->fetch)))
       context_.fail(owner.name() + " returns data at " + std::to_string(read.offset + at) + " that " +
                     to_string(Oid::inode(source->fetch.vid)) + " may have freed after " +
                     (has_met ? "a deletion" : "a change of its child"));

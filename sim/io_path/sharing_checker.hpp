@@ -67,6 +67,7 @@ class SharingChecker final : public Observer {
   std::map<Key, peer::GatewayRequest> forwarded_;                    // without payload
   std::map<std::tuple<NodeId, Vid, std::uint64_t>, Fetch> fetches_;  // by owner, entry and id. Forwarded ones: entry 0
   std::vector<Fetched> fetched_;
+  std::deque<Fetched> earlier_;  // the last ones before those
   Received received_;
   std::map<std::pair<NodeId, Key>, Vid> running_in_;  // by owner
   std::map<NodeId, Epoch> idle_in_;                   // the last in which it had no request
