@@ -18,6 +18,7 @@ void takeover(Stage& s);  // only as the first one, while most objects are unwri
 void stops(Stage& s);
 void cold_start(Stage& s);
 void silence(Stage& s);
+void slow_removal(Stage& s);
 void absence(Stage& s);
 void scrub(Stage& s);
 void crash_loop(Stage& s);

@@ -57,6 +57,20 @@ void silence(Stage& s) {
   s.reconnect_all();
 }
 
+// A silent node reaches the leader again while its removal waits for a majority. It gets no lease: see
+// ProposedRemovals.
+void slow_removal(Stage& s) {
+  const std::uint32_t leader = s.leader(), victim = s.all_but({leader}).front();
+  s.partition({victim}, s.all_but({victim}));
+  s.run(s.lease_end() - milliseconds(200 + s.below(100)));
+  s.one_way(s.all_but({leader, victim}), {leader});
+  const std::uint64_t last = s.status(leader).last_index;
+  s.until([&] { return s.status(leader).last_index > last || s.leader() != leader; }, seconds(1));
+  s.unblock({victim}, {leader});
+  s.unblock({leader}, {victim});
+  s.run(milliseconds(300));
+}
+
 // Usage counts each block once, also while a replica has missed writes.
 void absence(Stage& s) {
   const std::uint32_t vdi = s.below(2), owner = s.owner(vdi), victim = s.all_but({owner}).front();

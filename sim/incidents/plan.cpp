@@ -54,7 +54,7 @@ Plan plan_of(std::uint64_t seed, const Words& words) {
   plan.drives = plan.drives && !plan.gateway;
   plan.jobs = plan.jobs && !plan.gateway && !plan.drives;
   if (plan.jobs) {
-    plan.coded = plan.coded || below(2) == 0;
+    plan.coded = plan.coded || below(5) == 0;
     plan.large = true;  // the objects of a VDI and of its snapshot are on different nodes
     plan.extents = plan.lost_block = plan.spread = plan.short_log = false;
   }

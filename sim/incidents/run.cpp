@@ -95,6 +95,7 @@ static std::vector<Incident> draw_order(Stage& s) {
   if (s.plan.drives) {
     order = {{"rebuild", nullptr, rebuild}, {"dead_drive", nullptr, dead_drive}};
     if (s.plan.cold_start) order.push_back({"cold_start", nullptr, cold_start});
+    if (s.one_in(2)) order.push_back({"slow_removal", nullptr, slow_removal});
     return order;
   }
   if (s.plan.gateway) return draw_for_gateway(s);

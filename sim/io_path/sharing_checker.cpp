@@ -50,6 +50,7 @@ void SharingChecker::on_forwarded(const Host& from, const peer::GatewayRequest& 
   }
   if (request.op == Op::read || request.op == Op::blocks || request.op == Op::owners || request.op == Op::layers)
     forwarded_[{from.id, request.id}] = request;
+  if (request.op == Op::read) sent_in_.try_emplace({from.id, request.id}, context_.input);
   if (request.op == Op::read && !request.of_client && context_.plan.level >= heirs_level)
     fetches_.try_emplace({from.id, 0, request.id}, request.vid, context_.input, from.state.applied, true);
 }
@@ -66,7 +67,7 @@ void SharingChecker::on_delivered(const Host& to, const Packet& packet) {
   if (const auto* read = std::get_if<peer::GatewayRequest>(&packet.message);
       read && read->of_client && read->op == peer::GatewayRequest::Op::read)
     received_ = {to.id, context_.input, {packet.from, read->id}};
-  constexpr std::size_t most_earlier = 64;
+  constexpr std::size_t most_earlier = 256;
   if (!fetched_.empty() && fetched_.front().input != context_.input)
     for (Fetched& each : std::exchange(fetched_, {})) earlier_.push_back(std::move(each));
   while (earlier_.size() > most_earlier) earlier_.pop_front();
@@ -88,7 +89,7 @@ void SharingChecker::on_reply(const Host& owner, Key key, const peer::GatewayRep
   if (entry && owner.state.hidden().contains(entry.mapped()) && owner.state.known(request.created_index))
     context_.fail(owner.name() + " ends a read in " + to_string(Oid::inode(entry.mapped())) + ", which is deleted");
   if (request.of_client && request.op == peer::GatewayRequest::Op::read)
-    check_read(owner, {entry ? entry.mapped() : 0, request.offset, request.length}, reply.payload);
+    check_read(owner, {entry ? entry.mapped() : 0, request.offset, request.length, sent_in_[key]}, reply.payload);
   const auto deletion = lost_child_at_.find(request.vid);
   if (request.of_heir && !request.fua && deletion != lost_child_at_.end() && request.first_index < deletion->second &&
       deletion->second <= owner.state.applied)
@@ -129,10 +130,8 @@ void SharingChecker::check_read(const Host& owner, const Access& read, const Pay
     const bool has_met = has_met_deletion(owner, source->fetch);
     // A longer fetch may span blocks that the owner takes from a later entry, which can have the same sectors.
     const bool is_one_run = total_size(source->data) < 2 * limits::block_size;
-    // A read in several parts may have this one from an entry that has copied the sector.
-    const auto is_other_source = [&](const Fetched& each) {
-      return each.fetch.vid != source->fetch.vid && has_sector(each);
-    };
+    // A read in several parts may have got this one before.
+    const auto is_other_source = [&](const Fetched& each) { return each.input >= read.input && has_sector(each); };
     if ((has_met && std::ranges::none_of(earlier_, is_other_source)) ||
         (is_one_run && is_overwritten(read, read.offset + at, source->fetch)))
       context_.fail(owner.name() + " returns data at " + std::to_string(read.offset + at) + " that " +

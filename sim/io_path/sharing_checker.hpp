@@ -65,6 +65,7 @@ class SharingChecker final : public Observer {
   std::map<std::uint64_t, Access> reads_, changes_;                  // in flight, by ticket
   std::vector<Access> changed_;                                      // acknowledged while their entry was the VDI's
   std::map<Key, peer::GatewayRequest> forwarded_;                    // without payload
+  std::map<Key, std::uint64_t> sent_in_;                             // the first input of each forwarded read
   std::map<std::tuple<NodeId, Vid, std::uint64_t>, Fetch> fetches_;  // by owner, entry and id. Forwarded ones: entry 0
   std::vector<Fetched> fetched_;
   std::deque<Fetched> earlier_;  // the last ones before those
