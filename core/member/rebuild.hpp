@@ -61,7 +61,7 @@ class Rebuild final : public Copying {
 
   ec::Codec code_;
   Step step_ = Step::mapping;
-  bool has_only_pending_ = false;  // of the strip that is replaced
+  bool has_only_pending_ = false;           // of the strip that is replaced
   std::vector<peer::StripAt> sources_;      // those that are asked, then those that may take their place
   std::vector<peer::StripAt> set_aside_;    // sources that have failed
   std::vector<peer::StripAt> waiting_for_;  // of asking

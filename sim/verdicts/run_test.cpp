@@ -17,8 +17,8 @@ TEST(VerdictSeeds, DoWork) {
 #if defined(SD_SIM_BUGS) && defined(NDEBUG)
 TEST(VerdictSeeds, CatchPlantedBugs) {
   const std::vector<RecordedBug> bugs{{SimBug::await_dropped_commit, 177},
-                                      {SimBug::marker_of_nothing_stays, 14},
-                                      {SimBug::incomplete_covers, 1},
+                                      {SimBug::marker_of_nothing_stays, 8},
+                                      {SimBug::incomplete_covers, 3},
                                       {SimBug::losses_add_up, 5},
                                       {SimBug::keep_superseded, 185}};
   for (const RecordedBug& bug : bugs)
