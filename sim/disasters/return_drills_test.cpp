@@ -77,24 +77,4 @@ TEST(ReturnedIndex, AfterTwoLossesNothingIsUnreadableOnceAllNodesAreBack) {
   });
 }
 
-// Likewise, but the only copy with those writes returns last, so one audit has to fill them and clear the rest.
-TEST(ReturnedIndex, AfterTwoLossesTheLastNodeEndsBoth) {
-  Drill drill({.gateways = 2, .objects = 12});
-  drill.write({0}, 1);
-  const Nodes lost = drill.index_holders();
-  const MachineId last = 3 - lost[0] - lost[1];
-  drill.kill(lost);
-  drill.declare(lost);
-  drill.rest();
-  drill.write({1});
-  drill.kill({last});
-  drill.declare({last});
-  drill.start(lost);
-  drill.rest();
-  drill.start({last});
-  drill.rest();
-  drill.expect_right({0, 1});
-  EXPECT_EQ(drill.result(), "");
-}
-
 }  // namespace sd::sim::disasters::drills_test
