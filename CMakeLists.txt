@@ -315,7 +315,7 @@ foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
     if(app STREQUAL "sheepsim")
       target_link_libraries(${app} PRIVATE sim_cluster_log sim_disasters sim_incidents sim_io_path sim_protection sim_replicas sim_runs sim_store sim_streams sim_verdicts runtime_backup runtime_os)
       if(SD_COVERAGE)  # it visits all counters after each run
-        target_compile_options(${app} PRIVATE -O1)
+        target_compile_options(${app} PRIVATE -O1 $<$<BOOL:${MIMALLOC}>:-DSD_MIMALLOC>)
       endif()
     elseif(app STREQUAL "ecstrip")
       target_link_libraries(${app} PRIVATE core_ec runtime_node)

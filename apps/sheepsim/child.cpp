@@ -11,6 +11,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#ifdef SD_MIMALLOC
+#include <mimalloc.h>
+#endif
+
 #include <algorithm>
 #include <climits>
 #include <cstdio>
@@ -67,7 +71,9 @@ std::optional<std::string> receive_line(int socket) {
 
 // What one seed frees the next one takes, and huge pages spare the CPU its walks through page tables.
 void keep_heap() {
-#ifndef SD_SANITIZES_ADDRESS  // which has a heap of its own
+#ifdef SD_MIMALLOC
+  ::mi_option_enable(mi_option_large_os_pages);
+#elif !defined(SD_SANITIZES_ADDRESS)  // which has a heap of its own
   constexpr std::size_t most = 512u << 20, page = 4096;
   ::mallopt(M_MMAP_MAX, 0);
   ::mallopt(M_TRIM_THRESHOLD, INT_MAX);

@@ -221,7 +221,10 @@ void Sequence::use_vdi() {
   add(true, plan.trims ? 25 : plan.full_drives || plan.mirror ? 85 : 50, [this] { change(); });
   add(plan.snapshots && !plan.trims, 50, [this] { change(); });
   add(plan.trims && plan.snapshots, 40, [this] { guest_.begin_unused_trims(images_.front()); });
-  add(may_take_snapshots(), plan.trims ? 65 : 30, [this] { snapshotter_.hide_entry(); });
+  add(may_take_snapshots(), plan.trims ? 65 : 30, [this] {
+    snapshotter_.hide_entry();
+    if (stage_.one_in(2)) stage_.pass(seconds(2));  // until it is reclaimed
+  });
   add(may_take_snapshots(), 15, [this] { snapshotter_.change(); });
   add(plan.restarts, 15, [this] {
     hardware_.restart_one();

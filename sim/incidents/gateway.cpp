@@ -53,6 +53,20 @@ class Stranded {
     finish(change);
   }
 
+  // Only its reply is lost. The next owner has a receipt for it, but another entry.
+  void happen_across_snapshot() {
+    s_.read(s_.gateway(), first_, 8);  // its connection may be to an earlier process
+    s_.write(s_.gateway(), first_, 8);
+    s_.one_way({owner_}, {s_.gateway()});
+    const Scenario::Asked change = s_.ask(OpClass::write, s_.gateway(), first_, 4U << s_.below(2));
+    s_.run(milliseconds(50));
+    lose_reply();
+    for (int i = 0; i < 8; ++i) s_.wait(s_.ask(OpClass::write, owner_, first_ + 64, 8), milliseconds(300));
+    s_.order(client::VdiSnapshot{"vol0", "retried"}, next_);
+    s_.kill({owner_});
+    finish(change);
+  }
+
   void happen() {
     if (s_.one_in(4)) start_job();
     s_.read(s_.gateway(), first_, 8);  // its connection may be to an earlier process
@@ -160,6 +174,10 @@ class Stranded {
 
 void stranded(Stage& s) {
   if (gateways::Stranded change(s); change.is_possible()) change.happen();
+}
+
+void retry_after_snapshot(Stage& s) {
+  if (gateways::Stranded change(s); change.is_possible()) change.happen_across_snapshot();
 }
 
 void cancelled(Stage& s) {

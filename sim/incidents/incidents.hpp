@@ -26,6 +26,7 @@ void forced(Stage& s);
 
 // --- gateway.cpp
 void stranded(Stage& s);
+void retry_after_snapshot(Stage& s);
 void blackout(Stage& s);  // only as the first one, while most objects are unwritten
 void group_cut(Stage& s);
 void emptied(Stage& s);
@@ -39,6 +40,7 @@ void cancelled(Stage& s);  // vol0 is larger afterwards
 void visitors(Stage& s);
 void deletion(Stage& s);
 void lone_writes(Stage& s);
+void locks(Stage& s);
 
 // --- drives.cpp
 void rebuild(Stage& s);

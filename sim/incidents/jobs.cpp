@@ -23,7 +23,10 @@ class Deletion {
     for (std::uint64_t index = 0; index < s_.shape.objects; ++index) overwrite(index, s_.below(blocks - run), run);
     const bool has_clone = s_.one_in(s_.plan.coded ? 8 : 2);
     if (has_clone) s_.expect(s_.order(client::VdiClone{"vol0@old", "clone"}).empty(), "a clone is refused");
-    has_clone ? delete_beside_clone() : delete_in_absence();
+    if (has_clone)
+      delete_beside_clone();
+    else
+      s_.one_in(2) ? delete_in_absence() : delete_under_read();
     s_.await([&] { return stored() <= filled; }, seconds(150), "a deleted snapshot keeps space that nobody needs");
   }
 
@@ -66,6 +69,30 @@ class Deletion {
     for (const auto& [block, copies] : before)
       s_.expect(after[block] >= copies, "a deletion leaves a block with fewer copies", Violation::Class::durability);
     s_.restore();
+  }
+
+  // The VDI has moved away from its snapshot's owner, and its request for a shared block is lost until that is freed.
+  void delete_under_read() {
+    const std::uint32_t reader = s_.all_but({owner_, s_.leader()}).front();
+    if (owner_ == s_.leader()) return delete_in_absence();
+    s_.order(client::VdiSet{"vol0", {.pin = s_.member(reader).id}});
+    s_.await([&] { return s_.owner(0) == reader; }, seconds(10), "a VDI does not move to its pin");
+    s_.read_all(reader);
+    s_.expect(s_.delete_disk("vol0@old", reader).empty(), "a snapshot cannot be deleted");
+    s_.run(milliseconds(s_.below(1000)));
+    s_.one_way({reader}, {owner_});
+    std::vector<Scenario::Asked> reads;
+    for (std::uint64_t index = 0; index < s_.shape.objects; ++index)
+      reads.push_back(s_.ask(OpClass::read, reader, sector_of(index, blocks - 1), block_sectors));
+    s_.run(milliseconds(5));
+    s_.reject({reader}, {owner_});
+    s_.run(milliseconds(5));
+    s_.heal_network();
+    s_.run(milliseconds(100));
+    for (std::uint64_t index = 0; index < s_.shape.objects; index += 2)
+      s_.wait(s_.ask(OpClass::write, reader, sector_of(index, blocks - 1), block_sectors));
+    for (const Scenario::Asked& read : reads) s_.wait(read);
+    s_.order(client::VdiSet{"vol0", {.pin = 0}});
   }
 
   // On the running nodes, by sector. Only those of the snapshot's objects that have all their replicas.
@@ -123,6 +150,20 @@ void visitors(Stage& s) {
   s.expect(s.entry(vdi).owner_since == since, "a VDI leaves an owner that uses it");
 }
 
+// Guests lock both VDIs through one node, whose shards serve them apart. The locks last.
+void locks(Stage& s) {
+  const std::uint32_t node = s.below(s.shape.nodes);
+  for (std::uint32_t vdi = 0; vdi < s.shape.vdis; ++vdi) s.expect(s.attach_exclusively(node, vdi), "a lock is refused");
+  const std::array before{s.entry(0).lock.index, s.entry(1).lock.index};
+  s.run(milliseconds(1500));
+  for (std::uint32_t vdi = 0; vdi < s.shape.vdis; ++vdi) {
+    s.expect(s.entry(vdi).lock.held() && s.entry(vdi).lock.index == before.at(vdi), "a guest loses its lock");
+    s.use_plainly(node, vdi);
+  }
+  s.await([&] { return !s.entry(0).lock.held() && !s.entry(1).lock.held(); }, seconds(10), "a lock is not released");
+  s.reconnect_all();
+}
+
 // An owner fails with writes that only it has, and returns to a smaller share. Its misplaced copies go, although no
 // guest touches their objects.
 void lone_writes(Stage& s) {
@@ -135,7 +176,11 @@ void lone_writes(Stage& s) {
   s.kill({victim});
   s.heal_network();
   s.await([&] { return !s.member(victim).up && s.leader() < s.shape.nodes; }, seconds(10), "a dead node stays");
-  if (!s.one_in(4)) s.until([&] { return s.state(others.front()).epochs.size() == 1; }, seconds(3));
+  const auto is_clean_without_it = [&] {
+    const cluster::State& state = s.state(others.front());
+    return !state.is_up(s.member(victim).id) && state.epochs.size() == 1;
+  };
+  if (!s.one_in(4)) s.until(is_clean_without_it, seconds(3));
   s.machine(others.front()).order(cluster::SetWeights{{{s.member(victim).id, 1}}});
   s.run(milliseconds(s.below(2000)));
   s.restore();

@@ -69,7 +69,7 @@ Plan plan_of(std::uint64_t seed, const Words& words) {
   plan.nodes = (plan.coded && plan.spare ? 4 : 3) + (plan.large ? 1 + below(3) / 2 : 0);
   if (plan.drives) plan.nodes = std::max(plan.nodes, 4U);  // one of four can take over a vote
   // Sidelining has to get around a cut link by itself, as it must around one that only passes pings.
-  plan.detours = !plan.spare || below(3) == 0;
+  plan.detours = !plan.spare || below(5) == 0;
   if (plan.gateway) plan.detours = plan.short_log = false;
   plan.lost_block = plan.lost_block && !plan.coded && !plan.gateway && !plan.drives;
   // Copies must be able to move, and only the comparison at the end of a healthy run judges that.

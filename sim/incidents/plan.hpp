@@ -11,7 +11,7 @@ struct Plan {
   bool spare = false;    // objects survive two losses, so a node can be sidelined
   bool large = false;    // it has a node more than its objects need
   bool gateway = false;  // a further node stores nothing, and all incidents are those of gateway.cpp
-  bool drives = false;   // nodes have several, and the incidents are those of drives.cpp, and two outages
+  bool drives = false;   // nodes have several, and the incidents are those of drives.cpp, and a few others
   bool jobs = false;     // VDIs follow their guests, and the incidents are those of jobs.cpp
   // The incidents, in random order.
   bool slow_drive = false, slow_drives = false, slow_link = false, cut_link = false, bulk = false, neighbour = false;

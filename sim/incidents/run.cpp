@@ -1,5 +1,7 @@
 #include "sim/incidents/run.hpp"
 
+#include <algorithm>
+
 #include "sim/incidents/incidents.hpp"
 
 namespace sd::sim::incidents {
@@ -83,7 +85,8 @@ static std::vector<Incident> draw_for_gateway(Stage& s) {
     order.push_back({"cancelled", nullptr, cancelled});
     return order;
   }
-  order.insert(order.end(), 3 + s.below(3), {"stranded", nullptr, stranded});
+  if (s.one_in(2)) order.push_back({"retry_after_snapshot", nullptr, retry_after_snapshot});
+  order.insert(order.end(), 2 + s.below(3), {"stranded", nullptr, stranded});
   if (!s.one_in(3)) order.push_back({"shrink", nullptr, shrink});
   if (!s.one_in(4)) order.push_back({"dark_flush", nullptr, dark_flush});
   if (s.one_in(2)) order.push_back({"dark_overwrite", nullptr, dark_overwrite});
@@ -94,6 +97,8 @@ static std::vector<Incident> draw_order(Stage& s) {
   std::vector<Incident> order;
   if (s.plan.drives) {
     order = {{"rebuild", nullptr, rebuild}, {"dead_drive", nullptr, dead_drive}};
+    if (s.plan.cut_link && !s.plan.detours && s.plan.release == newest_level)
+      order.insert(order.begin(), {"cut_link", nullptr, cut_link});
     if (s.plan.cold_start) order.push_back({"cold_start", nullptr, cold_start});
     if (s.one_in(2)) order.push_back({"slow_removal", nullptr, slow_removal});
     return order;
@@ -106,6 +111,9 @@ static std::vector<Incident> draw_order(Stage& s) {
   }
   for (const Incident& each : all_incidents)
     if (s.plan.*each.planned) order.insert(order.begin() + s.below(order.size() + 1), each);
+  // Other incidents often leave both VDIs with one owner.
+  if (!s.plan.detours)
+    std::ranges::stable_partition(order, [](const Incident& each) { return each.happen == cut_link; });
   for (const Incident& each : last_incidents)
     if (s.plan.*each.planned) order.push_back(each);
   return order;
@@ -127,6 +135,7 @@ Report run_seed(std::uint64_t seed, const Words& words, TraceSink* sink, bool re
   Stage s(plan, shape);
   if (remember_hashes) s.world().hash.remember();
   prepare(s);
+  if (plan.shards && !plan.gateway && !plan.jobs && s.one_in(2)) locks(s);
   if (plan.gateway && s.one_in(3)) blackout(s);
   if (!plan.gateway && !plan.drives && !plan.jobs && s.one_in(6)) takeover(s);
   const std::vector<Incident> order = draw_order(s);

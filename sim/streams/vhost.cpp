@@ -1,10 +1,12 @@
 // A guest uses a device whose process crashes, and migrates.
 // - Each request completes once, and succeeds only after the backend has carried it out.
+// - The guest learns of a completion whose interrupt a crash has lost, without waiting for another.
 // - Changes that overlap are never in flight together, so a replay cannot reorder them.
 // - While the guest has unflushed writes, each request asks to be failed if those are lost.
 // - A queue stops for a migration only when it is empty, and the dirty log has every change.
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "core/vhost/fake_node.hpp"
 #include "sim/streams/context.hpp"
@@ -58,7 +60,11 @@ class Run {
     if (what < 14 && stage_ != Stage::stopping && guest_.has_free_slot()) return submit();
     if (what < 26 && !node_->submitted.empty()) return complete();
     if (what == 26 || what == 27) return node_->device.set_running(true);
-    if (what == 28) return crash();
+    if (what == 28) {
+      awaits_interrupt_ = stage_ == Stage::running && !node_->submitted.empty() && context_.one_in(2);
+      if (awaits_interrupt_) complete();
+      return crash();
+    }
     if (what == 29 && stage_ == Stage::running) {
       guest_.begin_logging(node_->link);
       node_->run();
@@ -122,6 +128,7 @@ class Run {
     check_in_flight();
     std::vector<vhost::FakeGuest::Completion> done;
     context_.expect(guest_.reap(done), "a request completes twice");
+    context_.expect(!std::exchange(awaits_interrupt_, false) || !done.empty(), "a crash hides a completion");
     for (const auto& [slot, status] : done)
       context_.expect(open_.extract(slot).mapped().is_done || status != vhost::BlockStatus::ok,
                       "a request succeeds that was not carried out");
@@ -153,6 +160,7 @@ class Run {
   vhost::FakeGuest guest_;
   std::unique_ptr<vhost::FakeNode> node_;
   Stage stage_ = Stage::running;
+  bool awaits_interrupt_ = false;
   std::map<std::uint32_t, Request> open_;                 // by slot
   std::uint64_t writes_ = 0, flushed_ = 0;                // acknowledged changes, and how many a flush has covered
   std::map<std::uint32_t, std::uint64_t> writes_before_;  // each request of the backend

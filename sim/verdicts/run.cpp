@@ -189,7 +189,8 @@ class Life {
       ready_ = version;
       checker_.on_served(*ready_, writers_);
     } else if (one_in(2)) {
-      stop_now(writers_[random_.below(writers_.size())]);
+      const auto has_it = std::ranges::find(writers_, version, [&](NodeId id) { return copy_at(id).newest(); });
+      stop_now(has_it != writers_.end() && one_in(2) ? *has_it : writers_[random_.below(writers_.size())]);
     }
   }
 
@@ -220,7 +221,7 @@ class Life {
     ++round_;
     writers_ = question.acting;
     for (std::size_t i = 0; i < writers_.size(); ++i) strips_[writers_[i]] = plan_.coded ? verdict.strips[i] : 0;
-    const bool scans = are_equal(question, verdict) && one_in(2);
+    const bool scans = are_equal(question, verdict) && !one_in(is_brief_ ? 4 : 2);
     if (!agree(verdict) || !copy_to_laggards(verdict) || is_cut_off()) return;
     ready_ = verdict.winner;
     const bool is_final = verdict.final && !verdict.doubted && !superseded && writers_ == question.acting;
