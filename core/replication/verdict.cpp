@@ -268,19 +268,6 @@ bool has_only_markers(const Question& q) {
   return std::ranges::any_of(q.answers, is_excluded) && std::ranges::all_of(q.answers, is_marker) && all_heard(q);
 }
 
-Verdict judge_markers(Question q) {
-  // After a forced recovery, the history may lack a replica.
-  if (std::ranges::any_of(q.periods, &Period::forced)) {
-    Verdict verdict;
-    if (q.declared_at != 0) verdict.outcome = Verdict::Outcome::given_up;
-    return verdict;
-  }
-  for (Answer& answer : q.answers) answer = {answer.from, {}};
-  Verdict verdict = judge(q);
-  verdict.final = false;  // the record of the decision replaces the markers
-  return verdict;
-}
-
 // The node misses a drive, but was no replica of this object while it had that drive and the VDI existed.
 bool has_lost_nothing(const Question& q, const Answer& answer) {
   return answer.version == Version{} && answer.blind_through != 0 &&
@@ -318,6 +305,19 @@ Verdict too_few_left(const Question& q) {
   Verdict verdict;
   if (given_up && (q.redundancy.coded() || std::ranges::all_of(q.answers, may_be_excluded)))
     verdict.outcome = Verdict::Outcome::given_up;
+  return verdict;
+}
+
+Verdict judge_markers(Question q) {
+  // After a forced recovery, the history may lack a replica.
+  if (std::ranges::any_of(q.periods, &Period::forced)) {
+    Verdict verdict = too_few_left(q);
+    if (q.declared_at != 0) verdict.outcome = Verdict::Outcome::given_up;
+    return verdict;
+  }
+  for (Answer& answer : q.answers) answer = {answer.from, {}};
+  Verdict verdict = judge(q);
+  verdict.final = false;  // the record of the decision replaces the markers
   return verdict;
 }
 

@@ -134,6 +134,9 @@ TEST(AnExclusionMarker, AtEveryReplicaMeansThatNothingWasFlushed) {
   forced.periods[0].forced = true;
   forced.declared_at = 20;
   EXPECT_EQ(judge(forced).outcome, Verdict::Outcome::given_up);
+  forced.declared_at = 0;  // as below disasters_level
+  forced.periods[0].given_up = {1};
+  EXPECT_EQ(judge(forced).outcome, Verdict::Outcome::given_up);
   question.answers.pop_back();
   EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
   question.answers = {{1, {}, true}, {2, {}, true}};  // as from nodes of an old release that have lost their drives

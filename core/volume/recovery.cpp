@@ -235,7 +235,11 @@ bool DiskRecovery::walk_index(std::uint32_t index) {
   if (index_.may_have_own(index) && !see_to(index)) return false;
   if (!index_.may_have_own(index)) remove_if_trimmed(index);
   const std::uint32_t page = ObjectMap::page_of(index);
-  sweep_.advance(index_.has_none_in(page) ? ObjectMap::page_entries - index % ObjectMap::page_entries : 1);
+  std::uint64_t count = index_.has_none_in(page) ? ObjectMap::page_entries - index % ObjectMap::page_entries : 1;
+  // Such a page may have tombstones.
+  if (const Oid oid = Oid::data(context_.vid, index); lists_ && count > 1)
+    count = std::clamp<std::uint64_t>(lists_->next({oid.value + 1}).value - oid.value, 1, count);
+  sweep_.advance(count);
   return true;
 }
 
