@@ -19,11 +19,13 @@ bool was_written_in(const Question& q, std::size_t period, std::uint64_t least_s
 }
 
 // After the clean epoch, a replica that has restarted may have lost the copy that it was given.
-bool is_witness(const Question& q, const Answer& answer, std::uint64_t least_sequence) {
+bool is_witness(const Question& q, const Answer& answer, std::uint64_t least_sequence, Version after = {}) {
   if (answer.incomplete) return false;
   for (std::size_t i = 0; i < q.periods.size(); ++i) {
     const Period& period = q.periods[i];
-    if (member_set::contains(period.acting, answer.from) && !answer.is_blind(period) &&
+    if (i > 0 && member_set::contains(period.assumed, answer.from)) continue;
+    if (period.log_index > after.log_index() && member_set::contains(period.acting, answer.from) &&
+        !answer.is_blind(period) &&
         (i == 0 || (!member_set::contains(period.restarted, answer.from) && was_written_in(q, i, least_sequence))))
       return true;
   }
@@ -60,13 +62,20 @@ bool is_superseded(const Question& q, Version version) {
   return older;
 }
 
+// A damaged journal can undo the copy that had replaced a dropped version.
+bool is_revived(const Question& q, const Answer& answer) {
+  return answer.blind_through != 0 && std::ranges::any_of(q.answers, [&](const Answer& other) {
+           return other.version < answer.version && is_witness(q, other, 2, answer.version);
+         });
+}
+
 }  // namespace
 
 bool drop_superseded(Question& q) {
   if (q.periods.empty() || SD_BUG(keep_superseded) || SD_BUG(entry_before_object)) return false;
   bool dropped = false;
   for (Answer& answer : q.answers) {
-    while (!answer.incomplete && is_superseded(q, answer.version)) {
+    while (!answer.incomplete && (is_superseded(q, answer.version) || is_revived(q, answer))) {
       dropped = true;
       answer.version = answer.earlier.empty() ? Version{} : answer.earlier.back();
       if (!answer.earlier.empty()) answer.earlier.pop_back();

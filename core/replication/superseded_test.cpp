@@ -46,6 +46,14 @@ TEST(Superseded, AnInterruptedCopyIsAWitnessWhileAnotherReplicaMayReturn) {
   EXPECT_EQ(winner(declared), at(5, 8));
 }
 
+// The write of period 20 shows that node 3 was made equal to a winner, so the version of node 2 had been dropped.
+TEST(Superseded, ADamagedJournalBringsNoDroppedVersionBack) {
+  Question q = returned({{1, at(20, 9)}, {.from = 2, .version = at(10, 9), .blind_through = 20}, {3, at(10, 8)}});
+  q.periods = {{10, {1, 2, 3}, {1, 2, 3}, {}}, {20, {1, 2, 3}, {1, 2}, {}}, {30, {1, 2, 3}, {}, {}}};
+  EXPECT_EQ(judge(q).winner, at(10, 9));
+  EXPECT_EQ(winner(q), at(10, 8));
+}
+
 TEST(Superseded, AVersionThatOneWitnessHasStays) {
   EXPECT_EQ(winner(returned({{1, at(5, 7)}, {2, {}}, {3, at(5, 7)}})), at(5, 7));
 }

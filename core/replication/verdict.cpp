@@ -447,9 +447,10 @@ Verdict judge(const Question& q) {
   if (coded && behind_settled(q, verdict.winner) && !newer_were_dropped(q, verdict.winner)) return too_few_left(q);
   const auto given_up = [&](const Period& period) { return too_many_given_up(period, q); };
   if ((!all_covered(q, verdict.winner) || (coded && !may_drop_newer(q, verdict.winner))) && !SD_BUG(skip_peering)) {
-    // A version that may not be dropped is lost if too few strips have it and the others have been given up.
+    // A version that may not be dropped is lost if too few strips have it and the others have been given up. A drive
+    // that was given up no longer shows that once a first write has reached its node.
     const bool is_lost = awaits_no_more_strips(q) && all_heard_or_given_up(q) && all_covered(q, verdict.winner) &&
-                         std::ranges::any_of(q.periods, given_up);
+                         (std::ranges::any_of(q.periods, given_up) || has_later_first_write(q));
     verdict.outcome = is_lost ? Verdict::Outcome::given_up : Verdict::Outcome::waits_for_members;
     return verdict;
   }

@@ -120,6 +120,19 @@ TEST(AnInterruptedCommit, OfAFirstWriteIsUndoneOnceAnotherHasBegun) {
   EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
 }
 
+// Node 2 had lost its drive, and the write that begins the object again has reached only that node.
+TEST(AnInterruptedFirstWrite, AfterADeclaredLossLeavesTheObjectLost) {
+  const Version oldest{Version::generation_of(5, 0), 8}, lost{Version::generation_of(17, 0), 13};
+  Question question;
+  question.redundancy = {2, 1};
+  question.acting = question.places = {1, 2, 3};
+  question.periods = {{10, {1, 3}, {}, {}}, {17, {2, 3}, {}, {}}, {21, {1, 2, 3}, {}, {}}};
+  question.answers = {
+      {1, oldest, false, 1}, {2, {Version::generation_of(21, 0), 1}, false, 2, {Version{}}}, {3, lost, false, 3}};
+  question.declared_at = 21;
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::given_up);
+}
+
 TEST(AnExclusionMarker, AtEveryReplicaMeansThatNothingWasFlushed) {
   Question question;
   question.redundancy = {1, 1};

@@ -96,7 +96,8 @@ void IndexChecker::check_entry(const Host& from, const Packet& packet, const pee
   const ObjectMap::Object entry = ObjectMap::entries_of(request.payload, vdi.vid).front();
   Object& object = objects_[oid];
   object.was_named = object.was_named || entry.owner != 0;
-  const bool is_reclaimed = vdi.hidden && entry == ObjectMap::Object{};
+  // The entry of an object that was never written is only taken back.
+  const bool is_reclaimed = vdi.hidden && entry == ObjectMap::Object{} && object.newest != Version{};
   object.entry_to_retry = entry.missing != 0 || is_reclaimed ? request.version : Version{};
   if (std::exchange(object.entry_failed_in, 0) == request.generation) {
     if (vdi.frozen == 0 && !from.gateway->has_trimmed())

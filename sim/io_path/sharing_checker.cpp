@@ -132,8 +132,8 @@ void SharingChecker::check_read(const Host& owner, const Access& read, const Pay
     const bool is_one_run = total_size(source->data) < 2 * limits::block_size;
     // A read in several parts may have got this one before.
     const auto is_other_source = [&](const Fetched& each) { return each.input >= read.input && has_sector(each); };
-    if ((has_met && std::ranges::none_of(earlier_, is_other_source)) ||
-        (is_one_run && is_overwritten(read, read.offset + at, source->fetch)))
+    if ((has_met || (is_one_run && is_overwritten(read, read.offset + at, source->fetch))) &&
+        std::ranges::none_of(earlier_, is_other_source))
       context_.fail(owner.name() + " returns data at " + std::to_string(read.offset + at) + " that " +
                     to_string(Oid::inode(source->fetch.vid)) + " may have freed after " +
                     (has_met ? "a deletion" : "a change of its child"));

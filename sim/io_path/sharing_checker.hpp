@@ -6,8 +6,8 @@
 // - A deleted snapshot serves no request whose sender did not know of the deletion of a child.
 // And its blocks do not move to an object with fewer replicas.
 //
-// Not checked: sectors of zeros, whose origin does not show, the first rule where nodes have caches, and the
-// third for fetches of two blocks or more.
+// Not checked: sectors of zeros and sectors that were fetched twice, whose origin does not show; the first rule where
+// nodes have caches; and the third for fetches of two blocks or more.
 #pragma once
 #include "sim/io_path/cluster.hpp"
 
