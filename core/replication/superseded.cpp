@@ -32,22 +32,22 @@ bool is_witness(const Question& q, const Answer& answer, std::uint64_t least_seq
   return false;
 }
 
-// A copy that is being replaced still shows what the clean epoch had. That counts only while a better
-// copy may return: one with further, unacknowledged writes is better than none.
+// A first write shows that a peering has found the object empty. That write may still be dropped.
+Version base_of(const Question& q, const Answer& answer) {
+  if (!answer.earlier.empty()) return answer.earlier.front();
+  const bool is_first = answer.version.sequence == 1 && answer.version.log_index() >= q.periods.front().log_index;
+  return is_first && !SD_BUG(first_write_revives) ? Version{} : answer.version;
+}
+
+// A copy that is being replaced still shows what the clean epoch had. Unless that was nothing, it counts only
+// while a better copy may return: one with further, unacknowledged writes is better than none.
 bool is_interrupted_witness(const Question& q, const Answer& answer) {
   const Period& clean = q.periods.front();
   const auto is_awaited = [&](NodeId member) {
     return !member_set::contains(clean.given_up, member) && std::ranges::count(q.answers, member, &Answer::from) == 0;
   };
   return answer.interrupted && !q.redundancy.coded() && member_set::contains(clean.acting, answer.from) &&
-         !answer.is_blind(clean) && std::ranges::any_of(clean.acting, is_awaited);
-}
-
-// A first write shows that a peering has found the object empty. That write may still be dropped.
-Version base_of(const Question& q, const Answer& answer) {
-  if (!answer.earlier.empty()) return answer.earlier.front();
-  const bool is_first = answer.version.sequence == 1 && answer.version.log_index() >= q.periods.front().log_index;
-  return is_first && !SD_BUG(first_write_revives) ? Version{} : answer.version;
+         !answer.is_blind(clean) && (base_of(q, answer) == Version{} || std::ranges::any_of(clean.acting, is_awaited));
 }
 
 bool is_superseded(const Question& q, Version version) {

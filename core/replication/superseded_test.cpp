@@ -46,6 +46,15 @@ TEST(Superseded, AnInterruptedCopyIsAWitnessWhileAnotherReplicaMayReturn) {
   EXPECT_EQ(winner(declared), at(5, 8));
 }
 
+TEST(Superseded, AnInterruptedCopyOfAFirstWriteShowsThatTheObjectWasEmpty) {
+  Question q = returned({{1, at(5, 1)}, {.from = 2, .version = at(20, 1), .incomplete = true, .interrupted = true}});
+  q.periods = {{10, {2}, {2}, {}}, {20, {1, 2}, {1, 2}, {}}, {30, {1, 2}, {}, {}}};
+  q.acting = q.places = {1, 2};
+  EXPECT_TRUE(drop_superseded(q));
+  EXPECT_EQ(judge(q).outcome, Verdict::Outcome::decided);
+  EXPECT_EQ(judge(q).winner, Version{});
+}
+
 // The write of period 20 shows that node 3 was made equal to a winner, so the version of node 2 had been dropped.
 TEST(Superseded, ADamagedJournalBringsNoDroppedVersionBack) {
   Question q = returned({{1, at(20, 9)}, {.from = 2, .version = at(10, 9), .blind_through = 20}, {3, at(10, 8)}});

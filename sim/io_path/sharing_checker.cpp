@@ -1,6 +1,7 @@
 #include "sim/io_path/sharing_checker.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/base/runs.hpp"
 
@@ -125,18 +126,18 @@ void SharingChecker::check_read(const Host& owner, const Access& read, const Pay
       return each.owner == owner.id &&
              std::ranges::any_of(each.data, [&](const Slice& slice) { return slice.text().contains(sector.text()); });
     };
-    const auto source = std::ranges::find_if(fetched_.rbegin(), fetched_.rend(), has_sector);
-    if (source == fetched_.rend()) continue;
-    const bool has_met = has_met_deletion(owner, source->fetch);
-    // A longer fetch may span blocks that the owner takes from a later entry, which can have the same sectors.
-    const bool is_one_run = total_size(source->data) < 2 * limits::block_size;
-    // A read in several parts may have got this one before.
-    const auto is_other_source = [&](const Fetched& each) { return each.input >= read.input && has_sector(each); };
-    if ((has_met || (is_one_run && is_overwritten(read, read.offset + at, source->fetch))) &&
-        std::ranges::none_of(earlier_, is_other_source))
+    const auto is_unsafe = [&](const Fetched& each) {
+      // A longer fetch may span blocks that the owner takes from a later entry, which can have the same sectors.
+      const bool is_one_run = total_size(each.data) < 2 * limits::block_size;
+      return has_met_deletion(owner, each.fetch) || (is_one_run && is_overwritten(read, read.offset + at, each.fetch));
+    };
+    // Other reads may fetch the same sector, and a read in several parts may have got this one before.
+    auto sources = fetched_ | std::views::filter(has_sector);
+    const auto is_earlier_source = [&](const Fetched& each) { return each.input >= read.input && has_sector(each); };
+    if (!sources.empty() && std::ranges::all_of(sources, is_unsafe) &&
+        std::ranges::none_of(earlier_, is_earlier_source))
       context_.fail(owner.name() + " returns data at " + std::to_string(read.offset + at) + " that " +
-                    to_string(Oid::inode(source->fetch.vid)) + " may have freed after " +
-                    (has_met ? "a deletion" : "a change of its child"));
+                    to_string(Oid::inode(sources.front().fetch.vid)) + " may have freed since it was requested");
   }
 }
 
