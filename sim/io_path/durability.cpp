@@ -239,12 +239,12 @@ void DurabilityChecker::doubt(const Write& write) {
 
 void DurabilityChecker::on_write_reply(NodeId member, const peer::ObjectRequest& request, Status status) {
   if (status == Status::ok) acknowledge(member, request.oid, request.version);
+  const bool refused = status == Status::no_space || status == Status::damaged;
+  if (const auto change = changes_.find({request.oid, request.version}); refused && change != changes_.end())
+    change->second.failed = true;  // nothing relies on it, at the other replicas either
   std::erase_if(volatile_, [&](const Write& write) {
     if (write.oid != request.oid || write.member != member) return false;
-    if ((status == Status::no_space || status == Status::damaged) && write.version == request.version) {
-      write.change->failed = true;  // nothing relies on it, at the other replicas either
-      doubt(write);
-    }
+    if (refused && write.version == request.version) doubt(write);
     if (status == Status::stale && write.version == request.version && write.acknowledged == 0) doubt(write);
     return note_synced(write, status == Status::ok && request.fua && write.version <= request.version);
   });
