@@ -1,6 +1,7 @@
 #include "sim/faults/injector.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/cluster/placement.hpp"
 #include "sim/operators/admin.hpp"
@@ -148,8 +149,15 @@ void Injector::lose_unflushed() {
   for (const auto& machine : world.nodes) {
     if (!machine->running()) continue;
     const cluster::State& state = machine->node()->state();
-    if (std::ranges::any_of(state.kinds(),
-                            [](const auto* vdi) { return vdi->redundancy(Oid::data(vdi->vid, 0)).coded(); }))
+    const NodeId self = status_of(*machine).id;
+    const cluster::Placement placement(state);
+    const auto may_serve_lost_write = [&](const cluster::Vdi& vdi) {
+      if (vdi.redundancy(Oid::data(vdi.vid, 0)).coded()) return true;
+      const Oid index = Oid::index_object(vdi.vid, 0);
+      return vdi.owner == self &&
+             std::ranges::count(placement.of(vdi.pool).acting(index, vdi.redundancy(index).size()), self) == 0;
+    };
+    if (std::ranges::any_of(std::views::values(state.vdis), may_serve_lost_write))
       unaware_through_[machine->id()] = state.epoch();
   }
 }

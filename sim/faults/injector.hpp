@@ -66,8 +66,8 @@ class Injector {
   bool can_spare_a_copy() const;
   bool misses_a_drive() const;
 
-  // So many nodes have lost power that unflushed writes may be gone. A surviving strip still serves such a write until
-  // its node learns of the failure, so the models are told again then.
+  // So many nodes have lost power that unflushed writes may be gone. A surviving strip or an owner's cached index still
+  // serves such a write until its node learns of the failure, so the models are told again then.
   void lose_unflushed();
   void on_state(const NodeMachine& machine);
 
