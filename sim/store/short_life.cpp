@@ -12,7 +12,8 @@ static StoreOptions draw_options(Random& random) {
   StoreOptions options;
   options.journal_bytes = 512U << 10;
   options.preallocate_journal = false;
-  options.probe_bytes = options.replay_window_bytes = 128U << 10;
+  options.replay_window_bytes = 128U << 10;
+  options.probe_bytes = 256U << 10;  // as in a node: more than a batch and the gap before a wrap
   options.checkpoint_delay = milliseconds(1 + random.below(5000));
   options.meta_cache = static_cast<std::uint32_t>(random.below(3));
   options.version_table_objects = random.below(3);
