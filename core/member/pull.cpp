@@ -80,6 +80,7 @@ Next Pull::on_looked(const StoreDone& done) {
     ++context_.staged_pulls;
     stages_ = true;
   }
+  overwrites_whole_ = whole;
   std::erase(r.helpers, context_.self);
   // Last, and more than once: a disk that could not read a block may read it the next time, and this copy may be all
   // that is left soon.
@@ -270,7 +271,7 @@ Next Pull::more() {
 
 void Pull::ask_differences() {
   Request request = ask(Request::Op::fetch_info);
-  request.fua = stages_;
+  request.fua = overwrites_whole_;
   context_.out->requests.emplace_back(request_.source, std::move(request));
 }
 

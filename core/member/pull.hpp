@@ -4,7 +4,8 @@
 //
 // A copy that may have every acknowledged write must not depend on its source. Its chunks are fetched before the mark
 // (staging), and from the mark on the pull finishes in any generation. It ends with a flush, or a later power loss
-// could keep the mark alone. The source flushes first, in case it has just ended a pull without one.
+// could keep the mark alone. Any complete copy may be the last durable one, so the source flushes before it is
+// overwritten.
 //
 // Only chunks that changed since the version held here are copied; of those, only the blocks that differ (delta.hpp).
 // Blocks that are damaged at the source are searched for elsewhere; what nobody has is known to be lost.
@@ -71,6 +72,7 @@ class Pull final : public Copying {
   std::string note_;
   bool with_delta_ = false;  // what is held already is worth a look
   DeltaChunks held_;         // of chunks asked for
+  bool overwrites_whole_ = false;
   bool stages_ = false;
   std::vector<Chunk> staged_;
 };

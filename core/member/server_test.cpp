@@ -165,6 +165,24 @@ TEST(ReplicaPulls, ASourceThatHasJustPulledSurvivesAPowerLoss) {
     });
 }
 
+// The puller has been away, but its copy may be the only flushed one.
+TEST(ReplicaPulls, AnOutdatedCopyIsOverwrittenOnlyFromADurableOne) {
+  expect_only_bug_breaks(SimBug::source_not_durable, [] {
+    Members m(2);
+    const Slice data = m.at(1).pattern(block, 1);
+    m.at(1).write(oid, v1, {}, 0, data);
+    m.at(1).write(oid, v2, v1, block, data);
+    m.at(2).write(oid, v1, {}, 0, m.at(2).pattern(block, 1));
+    m.at(2).checkpoint();
+    ObjectRequest pull = request_for(ObjectRequest::Op::pull, v2);
+    pull.previous = v1;
+    pull.source = 1;
+    EXPECT_EQ(m.ask(2, std::move(pull)).status, Status::ok);
+    m.at(1).restart(true);
+    return m.at(1).query(oid).info.version == v2;
+  });
+}
+
 TEST(ReplicaPulls, ASourceWhoseMarkerWasJustReplacedSurvivesAPowerLoss) {
   expect_only_bug_breaks(SimBug::source_not_durable, [] {
     Members m(2);

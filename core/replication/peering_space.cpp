@@ -54,9 +54,11 @@ Next Peering::on_no_space() {
   const auto full = [&](NodeId member) { return contains(context_.full, member); };
   if (too_few || (!for_client && std::ranges::any_of(without_room_, full))) return wait_for_space();
   // A later flush counts on every replica that took a write, so the others first make those writes durable. A marker
-  // also hides that its replica had nothing, or misses a drive.
+  // also hides what its replica had, or that it misses a drive.
   const auto gets_marker = [&](const Answer& answer) {
-    return (!answer.reply.incomplete || answer.reply.blind_through != 0) && contains(without_room_, answer.from);
+    const Reply& reply = answer.reply;
+    return (!reply.incomplete || reply.blind_through != 0 || reply.cause == Reply::Cause::interrupted) &&
+           contains(without_room_, answer.from);
   };
   return std::ranges::any_of(answers_, gets_marker) ? flush(Stage::securing) : exclude();
 }

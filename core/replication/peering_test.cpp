@@ -77,17 +77,21 @@ TEST(Peering, RemovesAMisplacedStripWhosePendingWritesNobodyWouldCommit) {
   });
 }
 
-TEST(Peering, TheOnlyCopyIsFlushedBeforeAReplicaThatHasNothingIsExcluded) {
-  PeeringBench bench({1, 1});
-  const NodeId holder = bench.requests().at(0).first;
-  peer::ObjectReply of_full;
-  of_full.generation = bench.generation();
-  bench.reply_to_all([&](NodeId node) { return node == holder ? bench.copy_at(1) : of_full; });
-  of_full.status = Status::no_space;
-  bench.reply_to_all([&](NodeId) { return of_full; });
-  ASSERT_EQ(bench.requests().size(), 1U);
-  EXPECT_EQ(bench.requests().front().first, holder);
-  EXPECT_EQ(bench.requests().front().second.op, peer::ObjectRequest::Op::flush);
+TEST(Peering, TheOnlyCopyIsFlushedBeforeAnEmptyOrInterruptedReplicaIsExcluded) {
+  for (const bool is_interrupted : {false, true}) {
+    PeeringBench bench({1, 1});
+    const NodeId holder = bench.requests().at(0).first;
+    peer::ObjectReply of_full = is_interrupted ? bench.copy_at(1) : peer::ObjectReply{};
+    of_full.generation = bench.generation();
+    of_full.incomplete = is_interrupted;
+    if (is_interrupted) of_full.cause = peer::ObjectReply::Cause::interrupted;
+    bench.reply_to_all([&](NodeId node) { return node == holder ? bench.copy_at(2) : of_full; });
+    of_full.status = Status::no_space;
+    bench.reply_to_all([&](NodeId) { return of_full; });
+    ASSERT_EQ(bench.requests().size(), 1U);
+    EXPECT_EQ(bench.requests().front().first, holder);
+    EXPECT_EQ(bench.requests().front().second.op, peer::ObjectRequest::Op::flush);
+  }
 }
 
 TEST(Peering, BelowLevel4AFirstWriteThatAFullReplicaLacksIsNotRead) {

@@ -17,6 +17,10 @@ class Checker {
   void on_served(Version version, const ActingSet& holders);
   void on_flushed() { flushed_ = served_; }
   void on_copy_lost(NodeId id);
+  // Call it before the copy changes.
+  void on_copy_replaced(NodeId id);
+  // The node no longer shows what it had at the last clean mark.
+  void on_witness_lost(NodeId id);
 
   void judge_wait();
   void judge_decision(const replication::Question& question, const replication::Verdict& verdict);
@@ -27,6 +31,7 @@ class Checker {
   struct Promise {
     Version version;
     std::size_t writes_before = 0;
+    bool witness_lost = false;  // since then
   };
   struct Write {
     Version previous;
@@ -34,6 +39,8 @@ class Checker {
   };
 
   [[nodiscard]] bool keeps(Version winner, const Promise& promise) const;
+  [[nodiscard]] bool may_keep_dropped_write(const replication::Question& question) const;
+  [[nodiscard]] bool is_revived(Version winner) const;
 
   const Replicas& all_;
   Report& report_;

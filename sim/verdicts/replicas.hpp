@@ -34,6 +34,7 @@ class Replicas {
   void begin_period();
   void mark_clean();
   [[nodiscard]] const ActingSet& acting() const { return periods_.back().acting; }
+  [[nodiscard]] const replication::Period& clean() const { return periods_.front(); }
   [[nodiscard]] replication::Question question() const;
   // Of the periods that end after this log index.
   [[nodiscard]] bool all_replicas_since(std::uint64_t index, const std::function<bool(const Node&)>& holds) const;

@@ -265,6 +265,7 @@ class Life {
   }
 
   bool copy_to_laggards(const Verdict& verdict) {
+    ActingSet without_room;
     for (const NodeId id : verdict.laggards) {
       const ActingSet sources = plan_.coded ? verdict.holders : ActingSet{verdict.source};
       checker_.expect(
@@ -272,13 +273,13 @@ class Life {
               all_.redundancy.data,
           Outcome::safety, "the sources of a copy do not have the winner");
       Copy& copy = copy_at(id);
-      checker_.on_copy_lost(id);
-      if (plan_.full && writers_.size() > all_.redundancy.data && one_in(3)) {
-        exclude(id);
+      checker_.on_copy_replaced(id);
+      if (plan_.full && writers_.size() - without_room.size() > all_.redundancy.data && one_in(3)) {
+        without_room.push_back(id);
         continue;
       }
       for (const NodeId source : sources)
-        if (all_.nodes.at(source).synced.incomplete) sync(source);
+        if (all_.nodes.at(source).synced.incomplete || (!copy.incomplete && copy != Copy{})) sync(source);
       if (is_cut_off()) {
         trace("begins a copy", id);
         copy.interrupted = copy.versions.size() == 1 && (copy.incomplete ? copy.interrupted : copy != Copy{});
@@ -293,14 +294,19 @@ class Life {
         sync(id);
       }
     }
-    return true;
+    for (const NodeId id : without_room) take(writers_, id);
+    if (std::ranges::any_of(without_room,
+                            [&](NodeId id) { return !copy_at(id).incomplete || copy_at(id).interrupted; }))
+      for (const NodeId other : writers_) sync(other);
+    return std::ranges::all_of(without_room, [&](NodeId id) {
+      exclude(id);
+      return id == without_room.back() || !is_cut_off();
+    });
   }
 
   void exclude(NodeId id) {
     trace("is excluded", id);
-    take(writers_, id);
-    if (!copy_at(id).incomplete)
-      for (const NodeId other : writers_) sync(other);
+    checker_.on_witness_lost(id);
     copy_at(id) = {{{Version::generation_of(all_.log_index, 0), 0}}, strips_[id], true};
     sync(id);
   }
