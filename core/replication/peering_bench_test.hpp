@@ -2,6 +2,8 @@
 #pragma once
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "core/cluster/some_members.hpp"
 #include "core/replication/object_log.hpp"
 
@@ -46,6 +48,18 @@ class PeeringBench final : private OpOwner {
   // Those that have no reply yet.
   [[nodiscard]] const Requests& requests() const { return requests_; }
   void mark_clean() { apply(cluster::MarkClean{state_.epochs.back().epoch}); }
+  void require_spare_replica() { context_->spare_replicas = 1; }
+  // Returns the operation.
+  std::uint64_t recall(Origin origin) {
+    Op op;
+    op.kind = Op::Kind::recall;
+    op.origin = origin;
+    op.exactly_once = true;
+    const std::uint64_t id = context_->ops.insert(std::move(op));
+    log_->enqueue(log_->get(Oid::data(context_->vid, 0)), id);
+    return id;
+  }
+  [[nodiscard]] bool is_finished(std::uint64_t op) const { return finished_.contains(op); }
   void reply(const Requests::value_type& to, peer::ObjectReply reply) {
     log_->on_reply(to.second.id, *context_->ops.find(to.second.id), to.first, std::move(reply));
   }
@@ -54,7 +68,7 @@ class PeeringBench final : private OpOwner {
   }
 
  private:
-  void finish(std::uint64_t /*op*/, Status /*status*/, Payload&& /*data*/) override {}
+  void finish(std::uint64_t op, Status /*status*/, Payload&& /*data*/) override { finished_.insert(op); }
   void restored(Oid /*oid*/) override {}
   void apply(cluster::CommandBody body) {
     state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)});
@@ -66,6 +80,7 @@ class PeeringBench final : private OpOwner {
   cluster::Placement placement_;
   std::uint64_t generation_ = 0;
   Requests requests_;
+  std::set<std::uint64_t> finished_;
   std::vector<std::string> notices_;
   std::unique_ptr<Context> context_;
   std::optional<ObjectLog> log_;

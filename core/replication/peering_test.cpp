@@ -94,6 +94,19 @@ TEST(Peering, TheOnlyCopyIsFlushedBeforeAnEmptyOrInterruptedReplicaIsExcluded) {
   }
 }
 
+TEST(WriteFloor, ARecallThatFindsItsWriteWaitsForEnoughReplicas) {
+  expect_only_bug_breaks(SimBug::ack_in_flight_below_floor, [] {
+    PeeringBench bench({1, 1}, disasters_level, {}, 1);
+    bench.require_spare_replica();
+    const Origin applied{2, 7}, other{2, 8};
+    peer::ObjectReply copy = bench.copy_at(1);
+    copy.recent.last.push_back(applied);
+    bench.reply_to_all([&](NodeId) { return copy; });
+    EXPECT_TRUE(bench.is_finished(bench.recall(other)));
+    return !bench.is_finished(bench.recall(applied));
+  });
+}
+
 TEST(Peering, BelowLevel4AFirstWriteThatAFullReplicaLacksIsNotRead) {
   expect_only_bug_breaks(SimBug::read_droppable_version, [] {
     PeeringBench bench({1, 2}, first_level);

@@ -7,6 +7,12 @@ namespace sd::replication::write_floor {
 
 namespace {
 
+// A retry is acknowledged if a recall finds it in a snapshot, or where the object was before a conversion.
+bool acknowledges_write(const Object& object, const Op& op) {
+  if (op.kind == Op::Kind::recall) return object.held.contains(op.origin) && !SD_BUG(ack_in_flight_below_floor);
+  return op.kind == Op::Kind::write || op.kind == Op::Kind::zero;
+}
+
 // A parked write is not acknowledged, so a reader need not see it. But a block map for a copy, or the question whether
 // a write was applied, must account for every write that came before.
 bool may_pass_parked_writes(const Op& op) {
@@ -33,8 +39,7 @@ bool park_next(Context& context, Object& object) {
   if (!is_unmet(context, object)) return false;
   const std::uint64_t id = object.waiting.front();
   const Op& op = *context.ops.find(id);
-  const bool changes = op.kind == Op::Kind::write || op.kind == Op::Kind::zero;
-  if (!changes && (object.parked.empty() || may_pass_parked_writes(op))) return false;
+  if (!acknowledges_write(object, op) && (object.parked.empty() || may_pass_parked_writes(op))) return false;
   warn_once(context, object);
   object.waiting.pop_front();
   object.parked.push_back(id);
