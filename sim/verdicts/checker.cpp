@@ -49,8 +49,8 @@ void Checker::judge_wait() {
            "peering waits for replicas from before the last write");
 }
 
-// A copy with further, unacknowledged writes is better than none. Without a copy from the clean epoch, such a write also
-// looks like a flushed one, so the newer copy is the safe choice.
+// A copy with further, unacknowledged writes is better than none. Without a copy from the clean epoch, such a write
+// also looks like a flushed one, so the newer copy is the safe choice.
 bool Checker::may_keep_dropped_write(const replication::Question& question) const {
   const auto has_flushed = [&](NodeId id) {
     const Node& node = all_.nodes.at(id);
