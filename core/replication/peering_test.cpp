@@ -100,7 +100,7 @@ TEST(WriteFloor, ARecallThatFindsItsWriteWaitsForEnoughReplicas) {
     bench.require_spare_replica();
     const Origin applied{2, 7}, other{2, 8};
     peer::ObjectReply copy = bench.copy_at(1);
-    copy.recent.last.push_back(applied);
+    copy.recent.last = {applied};
     bench.reply_to_all([&](NodeId) { return copy; });
     EXPECT_TRUE(bench.is_finished(bench.recall(other)));
     return !bench.is_finished(bench.recall(applied));
