@@ -96,12 +96,14 @@ TEST(Peering, TheOnlyCopyIsFlushedBeforeAnEmptyOrInterruptedReplicaIsExcluded) {
 
 TEST(WriteFloor, ARecallThatFindsItsWriteWaitsForEnoughReplicas) {
   expect_only_bug_breaks(SimBug::ack_in_flight_below_floor, [] {
-    PeeringBench bench({1, 1}, disasters_level, {}, 1);
+    PeeringBench bench({1, 1}, disasters_level, {cluster::Remove{2, 1}}, 2);
     bench.require_spare_replica();
     const Origin applied{2, 7}, other{2, 8};
     peer::ObjectReply copy = bench.copy_at(1);
     copy.recent.last = {applied};
-    bench.reply_to_all([&](NodeId) { return copy; });
+    const auto with_copy = [&](NodeId) { return copy; };
+    bench.reply_to_all(with_copy);  // the query
+    bench.reply_to_all(with_copy);  // the record of the decision
     EXPECT_TRUE(bench.is_finished(bench.recall(other)));
     return !bench.is_finished(bench.recall(applied));
   });

@@ -47,7 +47,7 @@ TEST(Incidents, EachCatchesAPlantedBug) {
       {{SimBug::never_ask_sidelined, 1}, {"last_copy", "spare"}},
       {{SimBug::keep_split_rows, 1}, {"jobs", "coded"}},
       {{SimBug::follow_at_once, 1}, {"jobs"}},
-      {{SimBug::replay_over_failed_write, 11}, {"gateway"}}};
+      {{SimBug::replay_over_failed_write, 9}, {"gateway"}}};
   for (const auto& [bug, names] : cases)
     expect_a_seed_catches(
         bug, 50, [&](std::uint64_t seed) { return incidents::run_seed(seed, only(names)).outcome != Outcome::ok; });

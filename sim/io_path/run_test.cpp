@@ -77,7 +77,7 @@ TEST(IoPathSeeds, CatchPlantedBugs) {
                               {SimBug::punch_seen, 5},
                               {SimBug::punch_unflushed, 144},
                               {SimBug::move_before_flush, 24},
-                              {SimBug::write_while_moving, 24},
+                              {SimBug::write_while_moving, 26},
                               {SimBug::collect_early, 1},
                               {SimBug::fua_unsynced, 142},
                               {SimBug::ignore_generation, 1},

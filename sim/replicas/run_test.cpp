@@ -36,7 +36,7 @@ TEST(ReplicasSeeds, CatchPlantedBugs) {
   const std::vector<RecordedBug> bugs{{SimBug::blind_copy_looks_whole, 32},    {SimBug::damage_blinds_always, 186},
                                       {SimBug::damage_is_leftover, 10},        {SimBug::differences_as_chunk, 63},
                                       {SimBug::direct_ignores_fences, 33},     {SimBug::direct_write_during_move, 194},
-                                      {SimBug::fence_future_generation, 1},    {SimBug::gone_source_is_unchanged, 44},
+                                      {SimBug::fence_future_generation, 1},    {SimBug::gone_source_is_unchanged, 46},
                                       {SimBug::late_pull_completes, 5},        {SimBug::late_removal_takes_marker, 9},
                                       {SimBug::left_pending_untold, 42},       {SimBug::lost_copy_untold, 3},
                                       {SimBug::move_ignores_damage, 26},       {SimBug::move_repairs_for_ever, 93},

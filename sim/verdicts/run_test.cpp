@@ -16,11 +16,11 @@ TEST(VerdictSeeds, DoWork) {
 // Whether a bug is found does not depend on sanitizers, and they make the search slow.
 #if defined(SD_SIM_BUGS) && defined(NDEBUG)
 TEST(VerdictSeeds, CatchPlantedBugs) {
-  const std::vector<RecordedBug> bugs{{SimBug::await_dropped_commit, 177},
-                                      {SimBug::marker_of_nothing_stays, 8},
+  const std::vector<RecordedBug> bugs{{SimBug::await_dropped_commit, 20},
+                                      {SimBug::marker_of_nothing_stays, 51},
                                       {SimBug::incomplete_covers, 3},
-                                      {SimBug::losses_add_up, 5},
-                                      {SimBug::keep_superseded, 185}};
+                                      {SimBug::losses_add_up, 3},
+                                      {SimBug::keep_superseded, 16}};
   for (const RecordedBug& bug : bugs)
     expect_a_seed_catches(bug, 3000, [](std::uint64_t seed) { return !verdicts::run_seed(seed, {}).what.empty(); });
 }
