@@ -98,14 +98,14 @@ TEST(WriteFloor, ARecallThatFindsItsWriteWaitsForEnoughReplicas) {
   expect_only_bug_breaks(SimBug::ack_in_flight_below_floor, [] {
     PeeringBench bench({1, 1}, disasters_level, {cluster::Remove{2, 1}}, 2);
     bench.require_spare_replica();
-    const Origin applied{2, 7}, other{2, 8};
+    const Origin applied{2, 7};
+    const std::uint64_t of_other = bench.recall({2, 8}), of_applied = bench.recall(applied);
     peer::ObjectReply copy = bench.copy_at(1);
     copy.recent.last = {applied};
-    const auto with_copy = [&](NodeId) { return copy; };
-    bench.reply_to_all(with_copy);  // the query
-    bench.reply_to_all(with_copy);  // the record of the decision
-    EXPECT_TRUE(bench.is_finished(bench.recall(other)));
-    return !bench.is_finished(bench.recall(applied));
+    for (int step = 0; step < 4 && bench.requests().at(0).second.op != peer::ObjectRequest::Op::read; ++step)
+      bench.reply_to_all([&](NodeId) { return copy; });
+    EXPECT_TRUE(bench.is_finished(of_other));
+    return !bench.is_finished(of_applied);
   });
 }
 
