@@ -243,6 +243,11 @@ sd_folder(runtime_node runtime/node O2 core_api core_base core_file_io core_node
 if(have_tests)
   target_link_libraries(runtime_node_test PRIVATE runtime_client)
   target_link_libraries(${tests_of_core_health} PRIVATE core_admin)
+  # mold keeps a template's first copy on the command line. That should be an optimised one, not that of a test.
+  foreach(folder sim core_base core_cluster core_node core_member core_gateway)
+    target_link_options(${tests_of_sim} PRIVATE $<TARGET_FILE:${library_of_${folder}}>)
+    target_link_options(${tests_of_sim_protection} PRIVATE $<TARGET_FILE:${library_of_${folder}}>)
+  endforeach()
 endif()
 target_compile_definitions(${library_of_runtime_os} PUBLIC BOOST_ASIO_DISABLE_BOOST_COROUTINE=1 BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_DISABLE_BOOST_DATE_TIME BOOST_ASIO_SEPARATE_COMPILATION)
 if(SD_SANITIZE)  # fibers then tell the sanitizer when they switch stacks

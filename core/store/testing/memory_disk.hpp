@@ -48,8 +48,12 @@ class MemoryDisk {
   // Adds garbage to a file of an extent store.
   void enlarge(FileId id, std::uint64_t bytes) {
     Inode& inode = *live_.at(id);
-    inode.live.resize(bytes, static_cast<std::byte>(garbage()));
-    inode.synced.insert(inode.synced.end(), inode.live.begin() + std::ssize(inode.synced), inode.live.end());
+    const std::size_t live = inode.live.size(), synced = inode.synced.size();
+    // Without optimisation, insert() and resize() with a value go byte by byte.
+    inode.live.resize(bytes);
+    inode.synced.resize(bytes);
+    std::memset(inode.live.data() + live, garbage(), bytes - live);
+    std::memcpy(inode.synced.data() + synced, inode.live.data() + synced, bytes - synced);
   }
 
   void submit(DiskOp op) {
