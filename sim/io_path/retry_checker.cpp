@@ -70,6 +70,8 @@ void RetryChecker::on_sent(const Host& from, const Packet& packet) {
 void RetryChecker::on_delivered(const Host& to, const Packet& packet) {
   const auto* retry = std::get_if<peer::GatewayRequest>(&packet.message);
   if (!retry || returned_.erase({to.id, packet.from, retry->id}) == 0) return;
+  // A late retry may reach a former owner.
+  if (const cluster::Vdi* vdi = to.state.find(retry->vid); !vdi || vdi->owner != to.id) return;
   for (auto& [oid, object] : objects_)
     if (oid.vid() == retry->vid && object.changed_in == to.state.generation(retry->vid))
       object.to_look_up.insert({packet.from, retry->origin});
