@@ -4,7 +4,7 @@
 //
 // A copy that may have every acknowledged write must not depend on its source. Its chunks are fetched before the mark
 // (staging), and from the mark on the pull finishes in any generation. It ends with a flush, or a later power loss
-// could keep the mark alone. Any complete copy may be the last durable one, so the source flushes before it is
+// could keep the mark alone. Any complete copy may be the last durable one, so the source flushes before one is
 // overwritten.
 //
 // Only chunks that changed since the version held here are copied; of those, only the blocks that differ (delta.hpp).

@@ -165,18 +165,24 @@ TEST(ReplicaPulls, ASourceThatHasJustPulledSurvivesAPowerLoss) {
     });
 }
 
+// Node 1 has an unflushed v2, and node 2 a durable v1. Returns the pull that makes them equal.
+ObjectRequest leave_second_behind(Members& m) {
+  const Slice data = m.at(1).pattern(block, 1);
+  m.at(1).write(oid, v1, {}, 0, data);
+  m.at(1).write(oid, v2, v1, block, data);
+  m.at(2).write(oid, v1, {}, 0, m.at(2).pattern(block, 1));
+  m.at(2).checkpoint();
+  ObjectRequest pull = request_for(ObjectRequest::Op::pull, v2);
+  pull.previous = v1;
+  pull.source = 1;
+  return pull;
+}
+
 // The puller has been away, but its copy may be the only flushed one.
 TEST(ReplicaPulls, AnOutdatedCopyIsOverwrittenOnlyFromADurableOne) {
   expect_only_bug_breaks(SimBug::source_not_durable, [] {
     Members m(2);
-    const Slice data = m.at(1).pattern(block, 1);
-    m.at(1).write(oid, v1, {}, 0, data);
-    m.at(1).write(oid, v2, v1, block, data);
-    m.at(2).write(oid, v1, {}, 0, m.at(2).pattern(block, 1));
-    m.at(2).checkpoint();
-    ObjectRequest pull = request_for(ObjectRequest::Op::pull, v2);
-    pull.previous = v1;
-    pull.source = 1;
+    ObjectRequest pull = leave_second_behind(m);
     EXPECT_EQ(m.ask(2, std::move(pull)).status, Status::ok);
     m.at(1).restart(true);
     return m.at(1).query(oid).info.version == v2;
@@ -202,14 +208,7 @@ TEST(ReplicaPulls, ACurrentCopyThatHasCaughtUpSurvivesAPowerLoss) {
   expect_only_bug_breaks(SimBug::source_not_durable, [] {
     Members m(2);
     m.place();
-    const Slice data = m.at(1).pattern(block, 1);
-    m.at(1).write(oid, v1, {}, 0, data);
-    m.at(1).write(oid, v2, v1, block, data);
-    m.at(2).write(oid, v1, {}, 0, m.at(2).pattern(block, 1));
-    m.at(2).checkpoint();
-    ObjectRequest pull = request_for(ObjectRequest::Op::pull, v2);
-    pull.previous = v1;
-    pull.source = 1;
+    ObjectRequest pull = leave_second_behind(m);
     m.stops_with_reply = 2;
     EXPECT_EQ(m.ask(2, std::move(pull)).status, Status::ok);
     m.at(2).restart(true);

@@ -159,7 +159,7 @@ struct NodeOptions {
   std::uint64_t journal_bytes = 256u << 20;
   std::uint64_t apply_bytes = 32u << 20;         // unapplied journal data that starts a write-back
   std::uint64_t max_dirty_bytes = 96u << 20;     // bound of memory held by unapplied writes
-  std::uint64_t replay_window_bytes = 1u << 20;  // of the journal are read at once; 16 such are probed behind its end
+  std::uint64_t replay_window_bytes = 1u << 20;  // of the journal are read at once; 18 such are probed behind its end
   std::uint64_t cache_bytes = 0;                 // of objects of other nodes, in memory; 0: none
   bool cache_in_file = false;                    // in `cache_file` instead
   std::uint32_t min_placed_bytes = 128u << 10;   // see StoreOptions

@@ -18,7 +18,7 @@ StoreOptions store_options(const NodeOptions& options, Level level) {
   s.apply_bytes = options.apply_bytes;
   s.max_dirty_bytes = options.max_dirty_bytes;
   s.replay_window_bytes = options.replay_window_bytes;
-  s.probe_bytes = 18 * options.replay_window_bytes;  // more than the largest batch and the gap before a wrap
+  s.probe_bytes = StoreOptions{}.probe_bytes / StoreOptions{}.replay_window_bytes * options.replay_window_bytes;
   s.min_placed_bytes = options.min_placed_bytes;
   s.meta_cache = static_cast<std::uint32_t>(options.meta_cache);
   s.memory_bytes = options.store_memory;

@@ -95,7 +95,7 @@ struct StoreOptions {
   std::uint32_t max_queued_ops = 16384;          // waiting operations; beyond it Status::busy
   std::uint64_t reserve_bytes = 0;               // writes that need new blocks are refused while less than this is free
   std::uint64_t replay_window_bytes = 1u << 20;  // of the journal are read at once, or one batch if that is more
-  std::uint64_t probe_bytes = 16u << 20;  // behind the journal's end are searched for a sign that it ended by damage
+  std::uint64_t probe_bytes = 18u << 20;  // behind the journal's end are searched for a sign that it ended by damage
   // write the whole journal at creation, so that it can hardly run out of space later
   bool preallocate_journal = true;
   // Not 0: an extent store in a file of this size, at least min_extent_bytes. An existing store grows to it.

@@ -14,6 +14,12 @@ namespace store_invariants_test {
 
 using namespace store_detail;
 
+// The header that shows the damage may lie behind the largest batch, and a gap of that size before the journal wraps.
+TEST(JournalProbe, ReachesPastTheLargestBatchAndAWrap) {
+  const StoreOptions options;
+  EXPECT_GE(options.probe_bytes, 2 * (options.max_batch_bytes + journal::max_header_bytes));
+}
+
 TEST(StoreInvariants, AStepMayNotTakeBackWhatWasPromised) {
   const StoreObservation before{false, 1, 7, 5, 9, 4};
   EXPECT_EQ(check_change(before, before), "");

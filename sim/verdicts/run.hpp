@@ -2,7 +2,8 @@
 // models, so a run has thousands of failures, and most peerings are cut off.
 //
 // - A winner has every flushed write, unless the verdict admits a loss. It has every write that was acknowledged or
-//   could be read, while enough replicas hold that. It has no write that was passed over before.
+//   could be read, while enough replicas hold that. It has no write that was passed over before, as long as some copy
+//   still shows that.
 // - The verdict names replicas that can make all others equal, and leaves no incomplete copy in use.
 // - It does not wait if every replica has replied or was declared lost, or if all replicas since the last write have.
 //
