@@ -60,9 +60,12 @@ std::string_view BlockRules::check(const Arrival& arrival, const Reply& reply) {
   const Request& request = arrival.request;
   Held& here = held(request.vid, arrival.at);
   if (request.op == Op::pull) here.changed_at = arrivals_ + 1;
-  const auto is_hopeless = [&](std::uint64_t at) { return at >= here.changed_at && at < arrival.number && at != 0; };
+  const auto is_hopeless = [&](const Hopeless& found) {
+    const bool is_undone = arrival.before.floor < found.version;  // by a power loss
+    return found.at >= here.changed_at && found.at < arrival.number && found.at != 0 && !is_undone;
+  };
   if (request.op == Op::repair && (reply.status == Status::unavailable || reply.status == Status::damaged) &&
-      here.fetched_at >= arrival.number && model_.binds(arrival) && std::ranges::all_of(here.hopeless_at, is_hopeless))
+      here.fetched_at >= arrival.number && model_.binds(arrival) && std::ranges::all_of(here.hopeless, is_hopeless))
     return "a repair searches for blocks that are recorded as lost";
   const bool has_blocks = (request.op == Op::read && reply.status == Status::ok) ||
                           (request.op == Op::fetch && (reply.status == Status::ok || reply.status == Status::damaged));
@@ -101,7 +104,7 @@ std::string_view BlockRules::check_fetch(const Arrival& arrival, const Reply& re
   }
   const auto is_unknown = [](std::uint32_t crc) { return crc == LostBlocks::unknown_crc; };
   if (arrival.number >= here.changed_at && model_.binds(arrival) && std::ranges::all_of(reply.crcs, is_unknown))
-    here.hopeless_at[first / blocks_per_chunk] = arrivals_;
+    here.hopeless[first / blocks_per_chunk] = {arrivals_, reply.version};
   return {};
 }
 

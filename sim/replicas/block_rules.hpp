@@ -27,14 +27,18 @@ class BlockRules {
   std::string_view check(const Arrival& arrival, const Reply& reply);
 
  private:
+  // A fetch that has found no damaged block with a checksum.
+  struct Hopeless {
+    std::uint64_t at = 0;  // the last arrival before its reply
+    Version version;
+  };
   struct Held {
     std::set<std::pair<std::uint32_t, std::uint64_t>> damaged;  // blocks and their tags
     std::vector<Request> pulls;                                 // of one generation
     std::uint32_t missed = 0;                                   // a bit for each block that some source could not read
     std::uint64_t changed_at = 0;                               // the first arrival that finds the copy as it is
     std::uint64_t fetched_at = 0;  // the last arrival before the node has asked another one
-    // For each chunk, a fetch that has found no damaged block with a checksum: the last arrival before its reply.
-    std::array<std::uint64_t, used_chunks> hopeless_at{};
+    std::array<Hopeless, used_chunks> hopeless{};
   };
 
   Held& held(Vid vid, NodeId node) { return objects_[vid - 1][node - 1]; }
