@@ -151,6 +151,16 @@ add_custom_target(find_commit BYPRODUCTS source_commit.cpp VERBATIM
                   COMMAND ${CMAKE_COMMAND} -DTREE=${CMAKE_SOURCE_DIR} -P ${CMAKE_SOURCE_DIR}/scripts/toolchain/commit.cmake)
 add_library(source_commit STATIC EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/source_commit.cpp)
 
+# sheepsim contains the starting corpus of its search. As an object of its own, a new one needs little time to link.
+file(READ sim/seeds/corpus.txt corpus)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS sim/seeds/corpus.txt)
+file(CONFIGURE OUTPUT built_in_corpus.cpp CONTENT [[
+#include <string_view>
+namespace sd::sim { std::string_view built_in_corpus() { return R"corpus(${corpus})corpus"; } }
+]])
+add_library(built_in_corpus STATIC EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/built_in_corpus.cpp)
+set_target_properties(built_in_corpus PROPERTIES INTERPROCEDURAL_OPTIMIZATION OFF)
+
 set_source_files_properties(core/base/program_version.cpp PROPERTIES COMPILE_DEFINITIONS SD_VERSION="${PROJECT_VERSION}")
 
 # Folders that read much the same headers. The names in their anonymous namespaces must differ too.
@@ -318,7 +328,7 @@ foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
     endif()
     add_dependencies(programs ${app})
     if(app STREQUAL "sheepsim")
-      target_link_libraries(${app} PRIVATE sim_cluster_log sim_disasters sim_incidents sim_io_path sim_protection sim_replicas sim_runs sim_store sim_streams sim_verdicts runtime_backup runtime_os)
+      target_link_libraries(${app} PRIVATE built_in_corpus sim_cluster_log sim_disasters sim_incidents sim_io_path sim_protection sim_replicas sim_runs sim_store sim_streams sim_verdicts runtime_backup runtime_os)
       if(SD_COVERAGE)  # it visits all counters after each run
         target_compile_options(${app} PRIVATE -O1 $<$<BOOL:${MIMALLOC}>:-DSD_MIMALLOC>)
       endif()

@@ -89,6 +89,11 @@ void declare_search(options::CommandLine& app, Arguments& args) {
   app.option("--measure", args.measure_time,
              "print the CPU time that a search needs to catch each planted bug, up to this limit for each")
       .check(runs::check_soak_time);
+  app.option(
+      "--start", args.start,
+      "with --search or --measure: begin with the runs in this file instead of the built-in ones; /dev/null: none");
+  app.option("--write-start", args.start_to_write,
+             "with --search: write the runs that reach most per CPU second to this file, for --start");
   app.flag("--blind", args.blind, "with --search or --measure: run only new seeds");
 }
 
@@ -163,6 +168,9 @@ void check_combination(const Arguments& args) {
        "a search chooses its own seeds and words; --seed gives the first seed"},
       {!args.corpus.empty() && !hunts, "--corpus needs --search"},
       {args.blind && !hunts && !measures, "--blind needs --search or --measure"},
+      {!args.start.empty() && ((!hunts && !measures) || args.blind),
+       "--start needs --search or --measure without --blind"},
+      {!args.start_to_write.empty() && (!hunts || plants), "--write-start needs --search without a planted bug"},
       {args.planted.size() > 1 && !measures, "only --measure takes several bugs"},
       {(plants || measures) && !plant(SimBug::count), "this build has no planted bugs; configure with SD_SIM_BUGS=ON"},
       {args.probes && args.seeds && !plant(SimBug::count), "this build has no probes; configure with SD_SIM_BUGS=ON"}};

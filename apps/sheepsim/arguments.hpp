@@ -30,7 +30,7 @@ struct Arguments {
   std::string hashes_to_write, hashes_to_compare, recorded_file;
 
   // New seeds for some time
-  std::string soak_time, search_time, measure_time, corpus;
+  std::string soak_time, search_time, measure_time, corpus, start, start_to_write;
   bool blind = false;
 
   // Tools

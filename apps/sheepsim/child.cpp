@@ -73,6 +73,11 @@ std::optional<std::string> receive_line(int socket) {
 void keep_heap() {
 #ifdef SD_MIMALLOC
   ::mi_option_enable(mi_option_large_os_pages);
+#if MI_MALLOC_VERSION < 212
+  ::mi_option_disable(mi_option_allow_decommit);
+#else
+  ::mi_option_set(mi_option_purge_delay, -1);
+#endif
 #elif !defined(SD_SANITIZES_ADDRESS)  // which has a heap of its own
   constexpr std::size_t most = 512u << 20, page = 4096;
   ::mallopt(M_MMAP_MAX, 0);

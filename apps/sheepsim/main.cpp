@@ -16,6 +16,7 @@
 #include "scale.hpp"
 #include "search/hunt.hpp"
 #include "search/measure.hpp"
+#include "search/starting_corpus.hpp"
 #include "seed_hashes.hpp"
 #include "single_run.hpp"
 
@@ -31,13 +32,18 @@ runs::Run first_run(const Arguments& args) {
 }
 
 int search(const Arguments& args) {
-  SearchOptions options{args.seed.value_or(1), args.named_simulator, !args.blind, args.bug(),
-                        args.batch.seconds_per_seed};
+  const auto start = args.blind ? std::vector<StartingRun>{} : read_starting_corpus(args.start);
+  if (!start) {
+    fmt::print(stderr, "{}\n", start.error());
+    return 1;
+  }
+  SearchOptions options{
+      args.seed.value_or(1), args.named_simulator, !args.blind, args.bug(), args.batch.seconds_per_seed, *start};
   if (const auto limit = runs::parse_soak_time(args.measure_time))
     return measure_search(args.planted, options, *limit, args.batch.jobs);
   options.first_seed = first_run(args).seed;
-  return hunt(
-      {options, *runs::parse_soak_time(args.search_time), args.batch.jobs, args.out, args.corpus, args.stop_at_first});
+  return hunt({options, *runs::parse_soak_time(args.search_time), args.batch.jobs, args.out, args.corpus,
+               args.stop_at_first, args.start_to_write});
 }
 
 int soak(const Arguments& args) {

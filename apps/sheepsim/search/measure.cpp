@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <set>
 
 #include "apps/sheepsim/child.hpp"
 #include "stored_corpus.hpp"
@@ -43,7 +44,9 @@ std::vector<SimBug> reachable_bugs() {
 class Measure {
  public:
   Measure(std::vector<SimBug> bugs, const SearchOptions& options, double limit_s)
-      : bugs_(std::move(bugs)), options_(options), limit_s_(limit_s) {}
+      : bugs_(std::move(bugs)), options_(options), limit_s_(limit_s) {
+    for (const StartingRun& run : options.start) start_.insert(key_of(run.job));
+  }
 
   std::optional<Job> next(unsigned process) {
     while (attempts_.contains(process) || begun_ < bugs_.size()) {
@@ -52,9 +55,10 @@ class Measure {
         attempts_.emplace(process, Attempt{options_.bug, Search(options_)});
       }
       Attempt& attempt = attempts_.at(process);
-      Job job = attempt.search.next();
+      attempt.task = attempt.search.next();
+      Job job = attempt.task.job;
       attempt.key = key_of(job);
-      attempt.is_seed = job.options.branches.empty() && !job.branch;
+      attempt.is_shared = (job.options.branches.empty() && !job.branch) || start_.contains(attempt.key);
       if (const auto known = unchanged_.find(attempt.key);
           known != unchanged_.end() && !known->second.bugs_met.contains(attempt.bug)) {
         on_result(process, known->second);
@@ -69,7 +73,7 @@ class Measure {
 
   void on_result(unsigned process, const SeedResult& result) {
     Attempt& attempt = attempts_.at(process);
-    attempt.search.on_result(result);
+    attempt.search.on_result(attempt.task, result);
     if (!result.failed()) remember(attempt, result);
     const std::string_view name = bug_name(attempt.bug);
     const double cpu_s = attempt.search.cpu_s();
@@ -101,13 +105,15 @@ class Measure {
   struct Attempt {
     SimBug bug;
     Search search;
-    std::string key{};  // of the current job
-    bool is_seed = false;
+    Search::Task task{};
+    std::string key{};       // of that task
+    bool is_shared = false;  // every search makes this run
     std::uint64_t runs = 0, reached = 0, changed = 0;
   };
 
   static std::string key_of(Job job) {
     job.options.bug = SimBug::count;
+    job.options.seconds_per_seed = 0;
     return to_line(job);
   }
 
@@ -115,12 +121,13 @@ class Measure {
   void remember(Attempt& attempt, const SeedResult& passed) {
     ++attempt.runs;
     if (!passed.bugs_met.contains(attempt.bug)) {
-      if (attempt.is_seed || attempt.reached == 0) unchanged_.try_emplace(attempt.key, passed);
+      if (attempt.is_shared || attempt.reached == 0) unchanged_.try_emplace(attempt.key, passed);
       return;
     }
     ++attempt.reached;
     const auto known = unchanged_.find(attempt.key);
-    if (known != unchanged_.end() && known->second.report.hash != passed.report.hash) ++attempt.changed;
+    const auto hash = known != unchanged_.end() ? known->second.report.hash : attempt.task.earlier_hash;
+    if (hash && hash != passed.report.hash) ++attempt.changed;
   }
 
   bool passes_without_bug(const SeedResult& result) {
@@ -138,6 +145,7 @@ class Measure {
   SearchOptions options_;
   const double limit_s_;
   std::size_t begun_ = 0;
+  std::set<std::string> start_;                  // keys
   std::map<unsigned, Attempt> attempts_;         // by process
   std::map<std::string, SeedResult> unchanged_;  // runs that passed without meeting their bug
   std::vector<double> times_s_;                  // of the bugs that were caught

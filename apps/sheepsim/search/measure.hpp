@@ -1,5 +1,5 @@
-// sheepsim --measure: the CPU time that a search needs to catch each planted bug. Each search begins with an empty
-// corpus, and is told nothing about its bug.
+// sheepsim --measure: the CPU time that a search needs to catch each planted bug. Each search begins anew, and is
+// told nothing about its bug.
 #pragma once
 #include <chrono>
 
