@@ -80,6 +80,26 @@ TEST(Superseded, ANewReplicaIsAWitnessOnceTheObjectWasWritten) {
   EXPECT_EQ(winner(q), at(5, 7)) << "neither of the two unacknowledged writes";
 }
 
+// No index named the object in the clean epoch. Node 3 has collected its strip, and node 2 never had one.
+TEST(Superseded, StripsThatTheCollectorsHaveLeftDoNotBlockAnObject) {
+  Question q = returned({{1, at(5, 1), false, 1}, {2, {}}, {3, {}}});
+  q.periods = {{10, {1, 2, 3}, {1, 2, 3}, {}}, {20, {1, 2, 3}, {}, {}}};
+  q.redundancy = {2, 1};
+  const auto is_empty = [](Question asked) {
+    drop_superseded(asked);
+    const Verdict verdict = judge(asked);
+    return verdict.outcome == Verdict::Outcome::decided && verdict.winner == Version{} && !verdict.final;
+  };
+  EXPECT_TRUE(is_empty(q));
+
+  Question blind = q, away = q, recent = q, declared = q;
+  blind.answers[1].blind_through = 10;
+  away.answers.pop_back();
+  recent.answers[0].version = at(10, 1);
+  declared.declared_at = 7;
+  for (const Question& each : {blind, away, recent, declared}) EXPECT_FALSE(is_empty(each));
+}
+
 TEST(Superseded, AStripKeepsTheVersionsBeforeIt) {
   Question q = returned({{1, at(5, 9), false, 1, {at(5, 7), at(5, 8)}}, {2, at(5, 7), false, 2}});
   EXPECT_TRUE(drop_superseded(q));

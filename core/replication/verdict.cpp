@@ -242,6 +242,19 @@ bool has_later_first_write(const Question& q) {
   });
 }
 
+// All strips are from before the history. Its first epoch was clean, so a replica of that epoch has no strip only if no
+// index named the object. The collectors remove such an object one strip at a time, and a first write that gets no
+// further than its entry names it again. After a declared loss, a rebuilt index may name what really is lost.
+bool may_be_partly_collected(const Question& q) {
+  return q.declared_at == 0 && !q.periods.empty() && versions_of(q).front().log_index() < q.periods.front().log_index &&
+         std::ranges::any_of(
+             q.answers,
+             [&](const Answer& answer) {
+               return is_whole(answer) && answer.version == Version{} &&
+                      contains(q.periods.front().acting, answer.from);
+             });
+}
+
 // Versions above the winner can never be completed, although no member has lost anything durable. So a peering has
 // dropped them, and none was acknowledged. Pulls and exclusions lose nothing, because they take only strips that can be
 // spared. The exception is the repair of a damaged strip, which keeps its version.
@@ -251,7 +264,7 @@ bool newer_were_dropped(const Question& q, Version winner) {
     return answer.blind_through == 0 && !answer.ruined && (is_whole(answer) || is_marker || answer.version <= winner);
   };
   const auto has_losses = [](const Period& period) { return period.forced || !period.given_up.empty(); };
-  return (winner != Version{} || has_later_first_write(q)) && all_heard(q, winner) &&
+  return (winner != Version{} || has_later_first_write(q) || may_be_partly_collected(q)) && all_heard(q, winner) &&
          std::ranges::all_of(q.answers, is_intact) && std::ranges::none_of(q.periods, has_losses) &&
          !SD_BUG(await_dropped_commit);
 }
