@@ -45,6 +45,7 @@ IndexRebuild::IndexRebuild(const Context& context, Oid index_object, std::option
       older_(older) {}
 
 ActingSet IndexRebuild::next_step() {
+  querying_ = false;
   if (std::exchange(probing_, false)) end_probe();
   if (std::exchange(mapping_, false)) add({IndexEntry::Kind::own, shared_pieces() & ~std::exchange(present_, 0)});
   if (next_ < listed_end_ && older_.value_or(0) != 0 && older_begin_ == UINT64_MAX) {
@@ -54,6 +55,7 @@ ActingSet IndexRebuild::next_step() {
   }
   reading_ = false;
   while (next_ < listed_end_ && !blocked_) {
+    if (ActingSet nodes = begin_query(); !nodes.empty()) return nodes;
     ActingSet holders;
     std::uint32_t strips = 0;
     if (const auto at = listed_.find(oid()); at != listed_.end() && !was_trimmed())
@@ -80,8 +82,16 @@ ActingSet IndexRebuild::next_step() {
   return blocked_ || next_ >= end_ ? ActingSet{} : begin_listing();
 }
 
+// A list has no version for a copy with pending writes. Beside a tombstone, the version decides whether it is garbage.
+ActingSet IndexRebuild::begin_query() {
+  auto nodes = unversioned_.extract(oid());
+  querying_ = !nodes.empty() && older_entry() == IndexEntry{IndexEntry::Kind::tombstone};
+  return querying_ ? std::move(nodes.mapped()) : ActingSet{};
+}
+
 ActingSet IndexRebuild::begin_listing() {
   listed_.clear();
+  unversioned_.clear();
   newest_.clear();
   in_place_.clear();
   older_begin_ = UINT64_MAX;
@@ -116,6 +126,7 @@ peer::ObjectRequest IndexRebuild::request_for(NodeId node, std::uint64_t id) con
     read.length = static_cast<std::uint32_t>((listed_end_ - next_) * limits::index_entry_size);
     return read;
   }
+  if (querying_) return context_.make(peer::ObjectRequest::Op::query, id, oid());
   auto request = context_.make(mapping_ ? peer::ObjectRequest::Op::read : peer::ObjectRequest::Op::list, id, oid());
   request.blocks = mapping_;
   if (mapping_)
@@ -131,6 +142,12 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
     older_entries_ = reply.status == Status::ok ? bytes.text() : "";
     older_version_ = reply.version;
     return reply.status != Status::stale && reply.status != Status::busy && reply.status != Status::unavailable;
+  }
+  if (querying_) {
+    if (reply.status != Status::ok) return false;
+    const bool is_unknown = reply.incomplete && reply.newest() == Version{};  // so it may be the newest
+    newest_[oid()] = std::max(newest_[oid()], is_unknown ? Version{UINT64_MAX, 0} : reply.newest());
+    return true;
   }
   if (mapping_) {
     if (reply.status == Status::ok) note_pieces(bytes.text());
@@ -149,6 +166,10 @@ bool IndexRebuild::on_reply(NodeId from, const peer::ObjectReply& reply) {
       continue;
     listed_[object.oid].push_back({from, object.strip});
     newest_[object.oid] = std::max(newest_[object.oid], object.version);
+    if (object.version == Version{}) {
+      ActingSet& nodes = unversioned_[object.oid];
+      if (!member_set::contains(nodes, from)) nodes.push_back(from);
+    }
     if (!is_leftover(from, object.oid, object.version)) in_place_.insert(object.oid);
   }
   return true;

@@ -32,6 +32,7 @@ class IndexRebuild {
   Oid oid() const { return Oid::data(context_.vid, static_cast<std::uint32_t>(next_)); }
   ActingSet begin_listing();
   void end_probe();
+  ActingSet begin_query();
   std::uint32_t shared_pieces() const;
   bool needs_strip_maps() const;
   std::optional<IndexEntry> older_entry() const;
@@ -57,6 +58,8 @@ class IndexRebuild {
   cluster::LossRanges losses_;
   std::map<Oid, std::vector<peer::StripAt>> listed_;
   std::map<Oid, Version> newest_;      // of those copies
+  std::map<Oid, ActingSet> unversioned_;  // of those, the ones whose version is not known yet
+  bool querying_ = false;                 // the step asks for those of `next_`
   std::set<Oid> in_place_;             // of those, the ones with a copy that is no leftover
   std::map<NodeId, Answer> unlisted_;  // what each node would reply about an object that it has not listed
   bool mapping_ = false;               // the step asks for the blocks of the strips of `next_`

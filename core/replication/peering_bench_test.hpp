@@ -45,6 +45,7 @@ class PeeringBench final : private OpOwner {
     reply.exists = true;
     return reply;
   }
+  [[nodiscard]] Context& context() { return *context_; }
   // Those that have no reply yet.
   [[nodiscard]] const Requests& requests() const { return requests_; }
   void mark_clean() { apply(cluster::MarkClean{state_.epochs.back().epoch}); }
