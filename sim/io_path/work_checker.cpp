@@ -38,7 +38,7 @@ void WorkChecker::check_request(const Host& from, const Packet& packet, const pe
   const cluster::Vdi* vdi = from.state.find(request.vid);
   if (request.asker != peer::Asker::owner || !vdi) return;
   if (idle_objects_ && request.op == ObjectOp::query && request.oid.is_data() && request.oid.index() != 0 &&
-      !cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
+      !cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)) && pending_[request.oid].empty())
     fail("a restart makes the owner peer an unchanged object: " + describe(packet));
   constexpr unsigned most_queries = 6;  // two attempts, each to peer, to see that it is empty, and to clear it
   if (only_removals_ && request.op == ObjectOp::query && request.oid.is_data() &&
@@ -55,9 +55,15 @@ void WorkChecker::check_request(const Host& from, const Packet& packet, const pe
     fail("blocks are moved into a reserve that no replica has confirmed: " + describe(packet));
 }
 
-void WorkChecker::on_replied(const Host&, const Arrival& arrival, const peer::ObjectReply& reply) {
-  if (arrival.request.op == ObjectOp::space && arrival.request.trims && reply.status == Status::ok)
-    reserves_.insert(arrival.request.vid);
+void WorkChecker::on_replied(const Host& at, const Arrival& arrival, const peer::ObjectReply& reply) {
+  const peer::ObjectRequest& request = arrival.request;
+  if (reply.status != Status::ok) return;
+  if (request.op == ObjectOp::space && request.trims) reserves_.insert(request.vid);
+  if (request.strip == 0 || idle_objects_) return;
+  std::map<NodeId, Version>& strips = pending_[request.oid];
+  if (request.op == ObjectOp::write || request.op == ObjectOp::zero)
+    strips[at.id] = std::max(strips[at.id], request.version);
+  if (request.op == ObjectOp::settle && strips[at.id] <= request.version) strips.erase(at.id);
 }
 
 void WorkChecker::check_scan(const Host& leader, const peer::ScanRequest& scan) {

@@ -2,7 +2,7 @@
 // - The first scan of a range that has lost replicas is limited to the most endangered objects, unless its history is
 //   too long: then it is recovered in full.
 // - The restart of a member makes recovery peer none of the objects that nobody uses meanwhile, unless
-//   empty objects are being removed.
+//   empty objects are being removed. Strips that an earlier generation has left pending need a peering.
 // - Without faults and guests, the removal of an empty object succeeds after a few queries.
 // - An owner pauses before it reads an unusable index page of a VDI again.
 // - A handover releases its VDI or ends within its timeouts.
@@ -40,6 +40,7 @@ class WorkChecker final : public Observer {
   Cluster& cluster_;
   bool idle_objects_ = false;
   bool only_removals_ = false;
+  std::map<Oid, std::map<NodeId, Version>> pending_;  // before the objects were to be idle: each strip's last write
   std::map<std::pair<Oid, NodeId>, unsigned> queries_;                         // during those
   std::map<std::pair<std::uint64_t, Vid>, std::vector<ObjectRange>> scanned_;  // by period
   std::map<std::pair<Oid, std::uint32_t>, unsigned> page_reads_;               // since the last tick or request
