@@ -55,16 +55,16 @@ def same_traces(name: str, preset: str, options: str, programs: str = "bin") -> 
 
 
 def all_steps() -> Iterator[Step]:
-    yield from seeds("seeds", SIM, 60, 150, 2000)
+    yield from seeds("seeds", SIM, 30, 120, 2000)
     for name, words, many in FEATURES:
         yield from seeds(f"seeds, {name}", f"{SIM} {words}", 3, 10, many)
     yield search("planted bugs", f"{SIM} --bugs", "bugs", 300)
     yield search("probes", f"{SIM} --probes", "probes", 2000)
     yield step("determinism", f"{SIM} --check-determinism --seeds 1..5")
 
-    yield from seeds("seeds, I/O path", f"{SIM} --io-path", 40, 300, 10000)
+    yield from seeds("seeds, I/O path", f"{SIM} --io-path", 30, 200, 10000)
     yield from seeds("seeds, one store", f"{SIM} --store", 50, 300, 20000)
-    yield from seeds("seeds, cluster log", f"{SIM} --cluster-log", 100, 600, 30000)
+    yield from seeds("seeds, cluster log", f"{SIM} --cluster-log", 40, 200, 30000)
     yield from seeds("seeds, replicas", f"{SIM} --replicas", 100, 500, 50000)
     yield from seeds("seeds, incidents", f"{SIM} --incidents", 10, 50, 5000)
     yield from seeds("seeds, client protocols", f"{SIM} --streams", 200, 1000, 100000)

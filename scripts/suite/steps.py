@@ -27,8 +27,8 @@ def test_programs(names: Iterable[str]) -> str:
 
 def builds() -> Iterator[Step]:
     yield build("sim", "sheep dog shepherd sheepfs storedump ecstrip sheepsim servicesim")
-    yield build("sim", "tests", ", tests")
-    yield build("sim", "programs documents", ", the rest")
+    yield build("sim", test_programs(unit_tests.QUICK_PROGRAMS), ", tests")
+    yield build("sim", "programs documents tests", ", the rest")
     yield build("debug", f"sheep sheepsim fuzzers {test_programs(unit_tests.SANITIZED_IN_CI)}")
     yield build("debug", "dog sheepfs tests", ", the rest")
     yield build("release", "programs documents")

@@ -4,9 +4,10 @@ from collections.abc import Iterator
 
 from runner import Load, Step
 
-PROGRAMS = ("core_base core_cluster core_store core_node core_host sim sim_protection prop servicesim "
-            "runtime_node runtime_backup runtime_catalog").split()
-SANITIZED_IN_CI = [name for name in PROGRAMS if name.startswith(("core_", "runtime_node"))]
+QUICK_PROGRAMS = "core_base core_cluster core_store core_node core_host sim prop runtime_node".split()
+PROGRAMS = QUICK_PROGRAMS + "sim_protection servicesim runtime_backup runtime_catalog".split()
+SANITIZED_IN_CI = ("runtime_node",)  # the sanitized simulator and the fuzzers cover core/
+SANITIZED_IN_ONE_PROCESS = [name for name in PROGRAMS if name.startswith("core_") or name in SANITIZED_IN_CI]
 TSAN_PROGRAMS = ("core_base", "runtime_node")
 
 
@@ -26,18 +27,22 @@ SLOW = """
     IoPathSeeds. Flush.DoesNotSucceed LostBlock.Stays LostIndex.IsRebuiltOver PlantedBugs. Pools.ANodeIsSlow
     Ranges.Garbage Scale. TrimmedObject.LeavesNoEntry Words.SwitchEvery LossCost.
     AnyStoreCrash. ExtentAgeing. ExtentCounts. ExtentGrowth. StoreCrash. Conversion.KeepsWhat RaftChaos.
-    RaftBugDeathTest.
+    RaftBugDeathTest. LostDrive.ThatFailsDuring Reserve.ReadsNeedNo RestoredImage.OfARunning Aims.MakeAFault
+    DamagedJournal.UndoesNoFlushedWriteWhile RebuiltDirectory. Datagram.StreamsArrive RecentWrites.NothingIs
+    SimBugs.EachHas StoreFull.RemovalsPass Retry.IsAwaitedBy Reserve.GuestsUse Reserve.OverwritesOutlast
+    Reserve.AFormerReplica DamagedJournal.IsRemembered Ranges.TheLeaderEstimates Promises.ANewLeaderWaits
     ArchiveChains. ArchiveHistory. BackupChain. BucketArchive.ALostReply DamagedBucket. PatchChains. Patches.Mix
     Catalog.Loses CatalogCost. CatalogPower. Rescue.AKilled Vfs.ASecond""".split()
 # Of those, these take ten seconds or more. None of them plants a bug.
 SLOWEST = """
     ColdStart.OfAnyMajority FairShares.BesideSmallWrites Scale.AnIdleVdi Scale.FiftyNodes Scale.TwoHundred
-    LossCost.OfAHundred
+    LossCost.OfAHundred RaftChaos.three_voters_and CatalogPower.MayFailWhile Rescue.AKilled
+    Vfs.ASecond ExtentCounts.MemoryAndStartUp FairShares.BesideLargeWrites Evil.OneLiar StoreCrash.ANearlyFull
     ExtentCounts.SmallWritesOver100GB ExtentGrowth.ACrashAtAnyStep RaftChaos.five CatalogPower.MayFailAtEverySyncOfThree
     """.split()
 # Sanitizers make these take many seconds.
 SLOW_SANITIZED = """
-    Format. Layering. Messages. SimBugs. Tidiness. RecentWrites.NothingIs Datagram.StreamsArrive LinksChaos.
+    Format. Layering. Messages. SimBugs. Tidiness. LinksChaos.
     CrowdedServiceTest. TrashCan.Random LeadershipChaos. ExtentRoomyStore. StoreFull.
     Node.StopsWhenever Node.KeepsNoConnection ReconnectingClient.Every MirrorRoles.ASecondary CatalogSpace. Salvage.
     Datagram.SessionsThat Raft.proposals_are RaftMessage.rubbish ServiceTest.BytesMay Weights. WritableSpace.
@@ -59,10 +64,11 @@ def prefix(*programs: str) -> str:
 
 
 def all_steps() -> Iterator[Step]:
-    built = ("build sim, tests",)
+    quick, built = ("build sim, tests",), ("build sim, the rest",)
     slow, slowest = starting_with(SLOW), starting_with(SLOWEST)
     for name in PROGRAMS:
-        yield Step(f"unit tests {name}", ctest("sim", prefix(name), slow), load_of(name), built)
+        yield Step(f"unit tests {name}", ctest("sim", prefix(name), slow), load_of(name),
+                   quick if name in QUICK_PROGRAMS else built)
     yield Step("unit tests are listed", f"ctest --test-dir build/sim -N -E {shlex.quote(prefix(*PROGRAMS))} | "
                "tee /dev/stderr | grep -x 'Total Tests: 0'", Load.ONE_CPU, built)
     yield Step("unit tests, slow", ctest("sim", slow, slowest, jobs="$SD_JOBS"), Load.ALL_CPUS, built)
@@ -71,10 +77,10 @@ def all_steps() -> Iterator[Step]:
                "--gtest_filter='*FiftyNodesOutlast*'", Load.ONE_CPU, built)
 
     # One process for each program: with sanitizers, starting one takes longer than most tests.
-    for name in SANITIZED_IN_CI:
+    for name in SANITIZED_IN_ONE_PROCESS:
         yield Step(f"unit tests debug, {name}", f"build/debug/bin/{name}_test {gtest_without(SLOW + SLOW_SANITIZED)}",
-                   load_of(name), ("build debug",))
-    others = prefix(*(name for name in PROGRAMS if name not in SANITIZED_IN_CI))
+                   load_of(name), ("build debug" if name in SANITIZED_IN_CI else "build debug, the rest",))
+    others = prefix(*(name for name in PROGRAMS if name not in SANITIZED_IN_ONE_PROCESS))
     rest = f"{others}|{starting_with(SLOW + SLOW_SANITIZED)}"
     yield Step("unit tests debug, the rest", ctest("debug", rest, jobs="$SD_JOBS"), Load.ALL_CPUS,
                ("build debug, the rest",))
