@@ -396,8 +396,9 @@ void Index::on_entry_written(std::uint32_t index, Status status) {
   const ObjectMap::Object written = copied ? *copied : ObjectMap::Object{context_.vid};
   const CopyUps::Gaps gaps = copied ? copies_.gaps(index) : CopyUps::Gaps{};
   const auto waiting = map_.on_written(index, ok ? written : ObjectMap::Object{});
+  // It may be set all the same. If a later load showed that, requests would pass the next attempt and its clearing.
+  if (!ok) map_.forget(ObjectMap::page_of(index));
   if (copied) {
-    if (!ok) map_.forget(ObjectMap::page_of(index));  // it may be set all the same
     copies_.on_entered(index, ok);
   } else if (ok) {
     objects_.begin(Oid::data(context_.vid, index));

@@ -73,6 +73,25 @@ TEST(IndexEntries, OneWhoseRetryIsInFlightIsPendingCleanup) {
   expect_only_bug_breaks(SimBug::retried_entry_is_done, [] { return has_cleanup_after_a_failed_entry(seconds(3)); });
 }
 
+// One replica refuses the entry, and peering adopts it from the others.
+TEST(IndexEntries, AFirstOneThatFailsButTakesEffectIsNotWrittenAgain) {
+  SparseDisk disk;
+  bool is_full = true;
+  unsigned entries = 0;
+  disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+    if (request.op != peer::ObjectRequest::Op::write || request.oid.is_data() || request.length == 0) return true;
+    if (is_full) reply.status = Status::no_space;
+    entries += is_full ? 0 : 1;
+    return true;
+  };
+  EXPECT_EQ(disk.ask(IoRequest::Kind::write, 0, limits::block_size), Status::no_space);
+  disk.set_entry(0, {disk.vid()});
+  is_full = false;
+  disk.run(seconds(3));
+  disk.write(0);
+  EXPECT_EQ(entries, 0U);
+}
+
 void write_and_fail_to_drop(SparseDisk& disk, IoRequest::Kind kind) {
   disk.relabel("a", limits::object_size);
   disk.write(0);
