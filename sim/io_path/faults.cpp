@@ -130,7 +130,7 @@ void Faults::allow_lost_writes_through(Epoch epoch) {
 }
 
 void Faults::on_committed(const cluster::CommandBody& command) {
-  // One replica's drive has taken an unflushed index entry, and another's power loss too. Until that one returns, the
+  // Power losses, perhaps with a lost drive, have taken an unflushed index entry. Until such a replica returns, the
   // owner serves the entry from memory. The return raises the alarm, at which a keeper would replay the writes.
   if (const auto* join = command.get_if<cluster::Join>(); join && unreported_losses_.erase(join->member.id) > 0)
     allow_lost_writes_through(cluster_.state().epoch() - 1);
@@ -165,7 +165,7 @@ bool Faults::stop(Host& at, bool power) {
   if (!exposure_.forgets_lost_entry(at.id) && (!exposed || hurt_.size() <= spare_)) return true;
   allow_lost_writes(false);
   if (plan.coded) allow_lost_writes_through(cluster_.state().epoch());
-  if (exposed && plan.lost_drives) unreported_losses_.insert(at.id);
+  if (exposed && (plan.lost_drives || (plan.all_power && plan.whole_trims))) unreported_losses_.insert(at.id);
   return true;
 }
 
