@@ -81,13 +81,12 @@ TEST(IndexEntries, AFirstOneThatFailsButTakesEffectIsNotWrittenAgain) {
   disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
     if (request.op != peer::ObjectRequest::Op::write || request.oid.is_data() || request.length == 0) return true;
     if (is_full) reply.status = Status::no_space;
+    if (is_full) disk.set_entry(0, {disk.vid()});
     entries += is_full ? 0 : 1;
     return true;
   };
   EXPECT_EQ(disk.ask(IoRequest::Kind::write, 0, limits::block_size), Status::no_space);
-  disk.set_entry(0, {disk.vid()});
   is_full = false;
-  disk.run(seconds(3));
   disk.write(0);
   EXPECT_EQ(entries, 0U);
 }
