@@ -1,6 +1,7 @@
 #include "measure.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
@@ -137,7 +138,9 @@ class Measure {
     const SeedResult plain = run_one(result.seed, options);
     if (!plain.failed()) return true;
     without_bug_ = plain.report.outcome;
-    fmt::print("{} fails without a planted bug: {:.200}\n", name_of({result.seed, options}), plain.report.what);
+    fmt::print("{} fails without a planted bug: {:.200}\n  its branches: {}; its words: {}\n",
+               name_of({result.seed, options}), plain.report.what, to_text(options.branches),
+               fmt::join(options.overrides, " "));
     return false;
   }
 
