@@ -57,13 +57,13 @@ class IndexRebuild {
   Version older_version_;
   cluster::LossRanges losses_;
   std::map<Oid, std::vector<peer::StripAt>> listed_;
-  std::map<Oid, Version> newest_;      // of those copies
+  std::map<Oid, Version> newest_;         // of those copies
   std::map<Oid, ActingSet> unversioned_;  // of those, the ones whose version is not known yet
   bool querying_ = false;                 // the step asks for those of `next_`
-  std::set<Oid> in_place_;             // of those, the ones with a copy that is no leftover
-  std::map<NodeId, Answer> unlisted_;  // what each node would reply about an object that it has not listed
-  bool mapping_ = false;               // the step asks for the blocks of the strips of `next_`
-  std::uint32_t present_ = 0;          // the pieces in which they have some
+  std::set<Oid> in_place_;                // of those, the ones with a copy that is no leftover
+  std::map<NodeId, Answer> unlisted_;     // what each node would reply about an object that it has not listed
+  bool mapping_ = false;                  // the step asks for the blocks of the strips of `next_`
+  std::uint32_t present_ = 0;             // the pieces in which they have some
   bool blocked_ = false;
   std::string entries_;
 };

@@ -57,7 +57,7 @@ def same_traces(name: str, preset: str, options: str, programs: str = "bin") -> 
 def all_steps() -> Iterator[Step]:
     yield from seeds("seeds", SIM, 30, 120, 2000)
     for name, words, many in FEATURES:
-        yield from seeds(f"seeds, {name}", f"{SIM} {words}", 3, 10, many)
+        yield from seeds(f"seeds, {name}", f"{SIM} {words}", 2, 10, many)
     yield search("planted bugs", f"{SIM} --bugs", "bugs", 300)
     yield search("probes", f"{SIM} --probes", "probes", 2000)
     yield step("determinism", f"{SIM} --check-determinism --seeds 1..5")

@@ -31,6 +31,9 @@ SLOW = """
     DamagedJournal.UndoesNoFlushedWriteWhile RebuiltDirectory. Datagram.StreamsArrive RecentWrites.NothingIs
     SimBugs.EachHas StoreFull.RemovalsPass Retry.IsAwaitedBy Reserve.GuestsUse Reserve.OverwritesOutlast
     Reserve.AFormerReplica DamagedJournal.IsRemembered Ranges.TheLeaderEstimates Promises.ANewLeaderWaits
+    ExtentRoomyStore.AVdiThatSmall LateWrites.OfBeforeThe OwnBlocks.AreForgottenWith MirrorRoles.ASecondaryIsAlways
+    TrashCan.RandomCommands Weights.FillUnequal CancelledConversion.KeepsWritesAcross LeadershipChaos.NobodyIsTaken
+    ReconnectingClient.EveryRequestSees StoreLoops.AreAsOne
     ArchiveChains. ArchiveHistory. BackupChain. BucketArchive.ALostReply DamagedBucket. PatchChains. Patches.Mix
     Catalog.Loses CatalogCost. CatalogPower. Rescue.AKilled Vfs.ASecond""".split()
 # Of those, these take ten seconds or more. None of them plants a bug.

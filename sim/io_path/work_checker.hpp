@@ -40,8 +40,8 @@ class WorkChecker final : public Observer {
   Cluster& cluster_;
   bool idle_objects_ = false;
   bool only_removals_ = false;
-  std::map<Oid, std::map<NodeId, Version>> pending_;  // before the objects were to be idle: each strip's last write
-  std::map<std::pair<Oid, NodeId>, unsigned> queries_;                         // during those
+  std::map<Oid, std::map<NodeId, Version>> pending_;    // before the objects were to be idle: each strip's last write
+  std::map<std::pair<Oid, NodeId>, unsigned> queries_;  // during those
   std::map<std::pair<std::uint64_t, Vid>, std::vector<ObjectRange>> scanned_;  // by period
   std::map<std::pair<Oid, std::uint32_t>, unsigned> page_reads_;               // since the last tick or request
   std::map<NodeId, Time> handovers_;                                           // when each node began its last one
