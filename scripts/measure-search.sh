@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures the simulator's search: the lines of core/ that it reaches, and the CPU time in which it catches each planted
-# bug without help. That takes one to two CPU hours. Builds first; needs the packages of scripts/setup.sh.
+# bug without help. That takes about one CPU hour. Builds first; needs the packages of scripts/setup.sh.
 #
 #   scripts/measure-search.sh [--lines TIME] [--bugs TIME]
 #     --lines TIME  CPU time of the search whose lines are counted (default: 10m); 0 leaves that out

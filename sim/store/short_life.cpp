@@ -235,7 +235,8 @@ void ShortLife::damage_at_rest() {
 void ShortLife::operate() {
   const std::uint32_t choice = below(16);
   if (choice < 7) {
-    change(below(objects_.size()), below(4) == 0);
+    const std::uint32_t chosen = below(objects_.size());  // compilers evaluate arguments in different orders
+    change(chosen, below(4) == 0);
   } else if (choice < 9) {
     flush();
   } else if (choice < 11) {

@@ -1,5 +1,5 @@
-// sheepsim --measure: the CPU time that a search needs to catch each planted bug. Each search begins anew, and is
-// told nothing about its bug.
+// sheepsim --measure: the CPU time that a search needs to catch each planted bug. The searches are independent, and
+// none is told anything about its bug.
 #pragma once
 #include <chrono>
 
