@@ -395,6 +395,7 @@
   X(restore_keeps_ids, "a restored catalog gives out handles and upload IDs a second time")                           \
   X(displace_without_receipt, "later writes displace the record of a write that is then retried")                     \
   X(discard_before_retry, "reclaim, flatten and conversion discard records that a retry needs")                       \
+  X(retry_outlives_gateway, "a retry is applied although its gateway was removed during the lookup")                  \
   X(write_over_open_trim, "a write starts although an overlapping trim can still be retried")                         \
   X(forget_earlier_trims, "a new owner does not ask which trims can still be retried")                                \
   X(retry_at_idle_object, "a retry is not looked up if its object had left the owner's cache")                        \

@@ -125,6 +125,42 @@ TEST(DeletedSnapshot, DoesNotServeAnOwnerThatHasMissedTheDeletionOfAChild) {
   });
 }
 
+// The parent may have applied the write, and is reclaimed without waiting for a removed gateway.
+TEST(RetriedWrite, IsNotAppliedIfItsGatewayIsRemovedDuringTheLookup) {
+  struct Fixture : ReleasedParent {
+    void TestBody() override {}
+    bool is_returned_after(const std::function<void(cluster::Member&, std::uint64_t index)>& change) {
+      SetUp();
+      const cluster::Vdi& vdi = *state.find("a");
+      peer::GatewayRequest write;
+      write.id = write.origin = 1;
+      write.op = peer::GatewayRequest::Op::write;
+      write.vid = vdi.vid;
+      write.created_index = vdi.known_as;
+      write.owner_index = vdi.owner_since;
+      write.first_index = vdi.created_index - 1;
+      write.length = 4096;
+      write.payload.push_back(pool.zeros(write.length));
+      gateway.on_request(now, 3, std::move(write), effects);
+      const auto recall = std::get<peer::GatewayRequest>(std::exchange(effects.messages, {}).at(0).second);
+      EXPECT_EQ(recall.op, peer::GatewayRequest::Op::recall);
+      change(state.members.at(3), ++state.applied);
+      gateway.on_reply(now, 2, peer::GatewayReply{recall.id, Status::not_found, {}}, effects);
+      return std::ranges::any_of(effects.messages, [](const auto& each) {
+        const auto* reply = std::get_if<peer::GatewayReply>(&each.second);
+        return each.first == 3 && reply && reply->status == Status::stale;
+      });
+    }
+  };
+  EXPECT_FALSE(Fixture().is_returned_after([](cluster::Member&, std::uint64_t) {}));
+  expect_only_bug_breaks(SimBug::retry_outlives_gateway, [] {
+    return Fixture().is_returned_after([](cluster::Member& removed, std::uint64_t) { removed.up = false; });
+  });
+  expect_only_bug_breaks(SimBug::retry_outlives_gateway, [] {
+    return Fixture().is_returned_after([](cluster::Member& back, std::uint64_t index) { back.changed_at = index; });
+  });
+}
+
 // A reply arrives while another node owns the entry, between two of this node's periodic looks at it.
 TEST_F(ReleasedParent, IsReclaimedAfterABriefChangeOfItsOwner) {
   const auto give_to = [&](NodeId node, Time at) {

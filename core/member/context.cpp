@@ -110,6 +110,9 @@ void Context::tell_owner(std::uint64_t job, const Request& request) {
 void Context::tell_left_pending(Oid oid, Version pending) {
   const auto* vdi = state.find(oid.vid());
   if (!vdi || pending.log_index() >= state.generation(oid.vid()) || SD_BUG(left_pending_untold)) return;
+  // No owner knows the object of a deleted VDI with this number, and the collector waits for recovery, which can wait
+  // for the refused write.
+  if (pending.log_index() < vdi->created_index && !copying.contains(oid) && !reserve.is_excluded(oid)) forget(oid);
   Request tell;
   tell.op = Request::Op::lost;
   tell.vid = oid.vid();

@@ -21,7 +21,8 @@ inline constexpr NodeId owner = 99;
 // Members 1, 2, ... of a cluster whose messages arrive at once.
 class Members {
  public:
-  explicit Members(std::size_t count, std::uint8_t policy = 0, std::uint64_t journal_bytes = 1u << 20) {
+  explicit Members(std::size_t count, std::uint8_t policy = 0, std::uint64_t journal_bytes = 1u << 20,
+                   std::uint32_t max_all_pending = StoreOptions{}.max_all_pending) {
     cluster::Vdi vdi;
     vdi.vid = 1;
     vdi.size = limits::object_size * 8;
@@ -35,6 +36,7 @@ class Members {
     for (NodeId id = 1; id <= count; ++id) {
       StoreOptions options;
       options.journal_bytes = journal_bytes;
+      options.max_all_pending = max_all_pending;
       auto member = std::make_unique<Member>(options);
       member->disks = std::make_unique<Disks>(*member->bench.store, member->bench.pool);
       member->replica = std::make_unique<Replica>(id, member->bench.pool, *member->disks, state_, placement_);

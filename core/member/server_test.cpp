@@ -298,6 +298,23 @@ TEST(ReplicaLeftovers, AQueryLeavesTheMarkerThatReplacesAFailedFirstCopy) {
   });
 }
 
+TEST(ReplicaLeftovers, ArePendingOnlyUntilAWriteNeedsTheirRoom) {
+  const auto retry_after_pending = [](Version version) {
+    Members m(1, Redundancy{2, 1}.policy(), 1u << 20, 1);
+    StoreBench& b = m.at(1);
+    EXPECT_EQ(b.prepare({Oid::data(1, 4), 1}, version, {}, Prepare::put, 0, b.pattern(block, 1)).status, Status::ok);
+    ObjectRequest write = request_for(ObjectRequest::Op::write, v1);
+    write.strip = 1;
+    write.length = block;
+    write.payload.push_back(b.pattern(block, 2));
+    EXPECT_EQ(m.ask(1, write).status, Status::busy);
+    query(m);
+    return m.ask(1, write).status;
+  };
+  EXPECT_EQ(retry_after_pending({Version::generation_of(0, 1), 1}), Status::ok);
+  EXPECT_EQ(retry_after_pending({Version::generation_of(1, 0), 1}), Status::busy) << "it is of this VDI";
+}
+
 TEST(ReplicaLeftovers, ARemovalSparesTheCurrentStrip) {
   Members m(1, Redundancy{2, 1}.policy());
   StoreBench& b = m.at(1);

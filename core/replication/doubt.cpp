@@ -64,6 +64,15 @@ AwaitedReplicas awaited_in(const Question& q, const std::vector<const Period*>& 
   return awaited;
 }
 
+// Its versions above the winner are all from after the period.
+bool stayed_at(Version winner, const Answer& answer, std::uint64_t period_end) {
+  if (answer.version <= winner) return true;
+  // A pending first write hides what the strip held before.
+  const auto at = std::ranges::find(answer.earlier, winner);
+  if (at == answer.earlier.end() || winner == Version{}) return false;
+  return (at + 1 == answer.earlier.end() ? answer.version : at[1]).log_index() >= period_end;
+}
+
 Version newest_of(const Question& q) {
   Version newest;
   for (const Answer& answer : q.answers)
@@ -75,12 +84,14 @@ Version newest_of(const Question& q) {
 
 bool is_in_doubt(const Question& q, Version winner) { return !doubts::periods_in_doubt(q, winner).empty(); }
 
-// A flush reaches every replica, so a witness that has nothing above the winner proves that there was none.
+// A flush reaches every replica, so a witness that has no write of that period above the winner proves that there
+// was none.
 bool may_drop_flushed(const Question& q, Version winner) {
   if (doubts::newest_of(q) <= winner) return false;
   return std::ranges::any_of(doubts::exposed_periods(q, winner), [&](const Period* period) {
+    const std::uint64_t end = std::next(period)->log_index;  // the current period is never exposed
     return std::ranges::none_of(q.answers, [&](const Answer& answer) {
-      return doubts::is_witness(*period, answer, winner) && answer.version <= winner;
+      return doubts::is_witness(*period, answer, winner) && doubts::stayed_at(winner, answer, end);
     });
   });
 }

@@ -73,6 +73,7 @@ void Ancestors::ask(Question question, const cluster::Vdi& whom, IoRequest&& req
   request.created_index = whom.known_as;
   request.of_heir = whom.hidden;
   question.revision = revision_;
+  question.asked_at = context_.state.applied;
   out_->push_back({context_.vid, questions_.insert(question), std::move(request)});
 }
 
@@ -110,6 +111,11 @@ void Ancestors::recall(std::uint64_t id, const replication::Op& op, std::uint64_
   request.first_index = first_index;
   request.watermark = op.exactly_once ? 1 : 0;
   ask({Question::Why::recall, id}, parent, std::move(request));
+}
+
+bool Ancestors::has_kept_record(const Question& recall, NodeId gateway) const {
+  const cluster::Member* member = context_.state.member(gateway);
+  return (member && member->up && member->changed_at <= recall.asked_at) || SD_BUG(retry_outlives_gateway);
 }
 
 bool Ancestors::ask_owners(std::uint32_t page) {

@@ -35,6 +35,7 @@ class Ancestors {
     Vid from = 0;                // read, span, copy: which ancestor
     std::uint32_t offset = 0;    // span, copy: within the object
     std::uint64_t revision = 0;  // of the ancestors, when it was asked
+    std::uint64_t asked_at = 0;  // log index
   };
 
   explicit Ancestors(const replication::Context& context) : context_(context) {
@@ -65,6 +66,9 @@ class Ancestors {
   void ask_layer(Vid snapshot, std::uint32_t index);
   // Whether one of them has carried this write out.
   void recall(std::uint64_t id, const replication::Op& op, std::uint64_t first_index);
+  // False if the write's gateway may have been removed since the recall began. No horizon waits for a removed gateway,
+  // so the record of the write may be gone (docs/design/retries.md).
+  bool has_kept_record(const Question& recall, NodeId gateway) const;
   // Whose the objects of this page are. False: none is shared.
   bool ask_owners(std::uint32_t page);
   // Notes which ancestors the reply names. False if one of them was released: the reply is outdated.

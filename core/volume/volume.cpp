@@ -373,14 +373,7 @@ void Volume::on_ancestor(Time now, std::uint64_t id, Status status, Payload&& pa
         shared_reads_.on_ancestors_data(question->about, question->from, status, std::move(payload));
         return;
       case Why::span: shared_reads_.on_span(*question, status, payload); return;
-      case Why::recall:
-        SD_SOMETIMES(status == Status::ok, write_recalled);
-        if (!context_.ops.find(question->about)) return;
-        if (status == Status::not_found)
-          admit(question->about);
-        else
-          finish(question->about, status, {});
-        return;
+      case Why::recall: on_recalled(*question, status); return;
       case Why::layer: shared_reads_.on_layer(index, status, payload); return;
       case Why::page:
         if (!index_.on_ancestors_page(index, status, payload) && !SD_BUG(scan_retries_at_once)) recovery_.pause();
@@ -389,6 +382,17 @@ void Volume::on_ancestor(Time now, std::uint64_t id, Status status, Payload&& pa
       case Why::copy: index_.copies().on_read(index, question->offset, status, payload); return;
     }
   });
+}
+
+void Volume::on_recalled(const Ancestors::Question& recall, Status status) {
+  SD_SOMETIMES(status == Status::ok, write_recalled);
+  const Op* op = context_.ops.find(recall.about);
+  if (!op) return;
+  if (status != Status::not_found) return finish(recall.about, status, {});
+  // A gateway that still has the client retries. For a child's recall, the child decides.
+  if (op->kind != Op::Kind::recall && !ancestors_.has_kept_record(recall, op->origin.gateway))
+    return finish(recall.about, Status::stale, {});
+  admit(recall.about);
 }
 
 // One flush for all copies that are complete when it begins.

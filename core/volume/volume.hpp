@@ -185,6 +185,7 @@ class Volume final : private replication::OpOwner,
   void ask_for_pages(std::uint64_t io);
   void put_row(std::uint64_t io, IoRequest&& request);
   void split(std::uint64_t io, IoRequest&& request);
+  void on_recalled(const volume_detail::Ancestors::Question& recall, Status status);
   void flush_copies();
   void on_synced(std::uint64_t io);
   void finish_part(std::uint64_t io, std::uint32_t part, Status status, Payload&& payload);

@@ -157,7 +157,9 @@ std::vector<NodeId> CopyChecker::compare_versions(Oid oid, bool at_rest) {
     const peer::ObjectReply reply = ask(id, ObjectOp::query, oid, 0, 0);
     const bool is_new = reply.newest().log_index() >= period_;
     const bool is_unsure = reply.blind_through != 0 && reply.version == Version{};  // until it has applied the mark
-    if (!at_rest && (reply.status != Status::ok || is_new || is_unsure)) return {};
+    // It may still show the object of a deleted VDI with this number.
+    const bool lacks_entry = cluster_.host(id).state.applied < cluster_.state().find(oid.vid())->created_index;
+    if (!at_rest && (reply.status != Status::ok || is_new || is_unsure || lacks_entry)) return {};
     // An earlier generation may leave a durable write pending, until the replica needs its space.
     const bool is_overdue =
         at_rest && !reply.pending.empty() && reply.newest().log_index() >= cluster_.state().generation(oid.vid());

@@ -27,6 +27,7 @@ void RetryChecker::on_stopped(const Host& at, bool power) {
 
 void RetryChecker::on_committed(const cluster::CommandBody& command) {
   const auto* join = command.get_if<cluster::Join>();
+  if (join) joined_at_[join->member.id] = cluster_.state().applied;
   if (join && without_power_.erase(join->member.id) > 0) forget_changes();
 }
 
@@ -124,7 +125,8 @@ void RetryChecker::check_horizon(const cluster::State& state, Vid vid) {
   const cluster::Vdi& vdi = *state.find(vid);
   for (const Host& at : cluster_.hosts)
     if (state.level >= retries_level && at.alive() && state.is_up(at.id, at.incarnation) && at.in_cluster() &&
-        cluster_.state().is_up(at.id, at.incarnation) && !at.gateway->has_passed({vid, vdi.frozen}))
+        cluster_.state().is_up(at.id, at.incarnation) && joined_at_[at.id] < vdi.frozen &&
+        !at.gateway->has_passed({vid, vdi.frozen}))
       context_.fail("the deleted snapshot " + to_string(Oid::inode(vid)) + " is reclaimed before " + at.name() +
                     " has passed its horizon");
 }

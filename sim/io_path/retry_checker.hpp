@@ -3,7 +3,8 @@
 // - later writes do not displace its record;
 // - its object is not removed, and its snapshot is not released;
 // - if it is a trim, no write to its range starts.
-// A deleted snapshot is released only after every member has passed its horizon.
+// A deleted snapshot is released only after every member has passed its horizon, unless it has rejoined since: it
+// then has no clients from before.
 // If an owner has returned a change for an absent replica, it peers each object that has changed before the retry.
 // And a gateway does not retry the request of a client that is gone.
 #pragma once
@@ -55,6 +56,7 @@ class RetryChecker final : public Observer {
   std::uint64_t power_lost_at_ = 0;                               // log index
   std::set<std::tuple<NodeId, NodeId, std::uint64_t>> returned_;  // by owner, gateway and id
   std::set<NodeId> without_power_;
+  std::map<NodeId, std::uint64_t> joined_at_;  // log index
 };
 
 }  // namespace sd::sim::io_path
