@@ -89,10 +89,12 @@ DriveSalvage::Effects DriveSalvage::advance(Time now, StoreEffects& out) {
     compare_logs();
     step_ = Step::walking;
   }
-  if (step_ == Step::walking) return {next_request(now, out), {}};
+  if (step_ == Step::walking) return {next_request(now, out), {}, {}};
   if (step_ != Step::announcing) return {};
   retry_at_ = now + milliseconds(500);
-  return {{}, announce()};
+  std::erase_if(to_announce_, [&](const auto& each) { return !cluster::loss_of(state_, each.first); });
+  if (!barrier_.is_applied && !to_announce_.empty()) return {{}, {}, propose_barrier()};
+  return {{}, announce(), {}};
 }
 
 bool DriveSalvage::may_fill(Oid oid) const {
@@ -183,12 +185,28 @@ void DriveSalvage::begin_announcing() {
       to_announce_[vid] = state_.applied;
 }
 
+std::optional<cluster::CommandBody> DriveSalvage::propose_barrier() {
+  if (barrier_.number != 0) return {};
+  barrier_.vid = to_announce_.begin()->first;
+  return cluster::NoteLoss{state_.find(barrier_.vid)->disk(), cluster::loss_of(state_, barrier_.vid)->ranges};
+}
+
+void DriveSalvage::on_outcome(std::uint64_t number, Status status) {
+  if (number != barrier_.number) return;
+  barrier_.number = 0;
+  if (status != Status::ok) return;
+  barrier_.is_applied = true;
+  retry_at_ = 0;
+  for (auto& [vid, index] : to_announce_)
+    if (vid != barrier_.vid) index = state_.applied;
+}
+
 // A new note in the log makes the owner audit the entry again.
 std::vector<cluster::CommandBody> DriveSalvage::announce() {
   constexpr std::size_t most = 64;
   std::erase_if(to_announce_, [&](const auto& each) {
     const cluster::LossRecord* loss = cluster::loss_of(state_, each.first);
-    if (!loss || loss->noted_at <= each.second) return !loss;
+    if (loss->noted_at <= each.second) return false;
     if (loss->is_counted()) return true;
     // The audit cannot write without more nodes, and other drives may be waiting for their salvage.
     const cluster::Vdi& entry = *state_.find(each.first);

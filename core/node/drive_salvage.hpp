@@ -30,6 +30,7 @@ class DriveSalvage {
   struct Effects {
     std::optional<peer::ObjectRequest> request;  // for this node's replica
     std::vector<cluster::CommandBody> proposals;
+    std::optional<cluster::CommandBody> barrier;  // a proposal whose number goes to on_barrier_proposed
   };
 
   // Empty, or why nothing can be salvaged now.
@@ -49,6 +50,8 @@ class DriveSalvage {
   void on_disk(Time now, DiskDone&& done, StoreEffects& out);
   void on_store(const StoreDone& done);
   void on_reply(const peer::ObjectReply& reply);
+  void on_barrier_proposed(std::uint64_t number) { barrier_.number = number; }
+  void on_outcome(std::uint64_t number, Status status);  // of any proposal of this node
   void tick() { is_deferred_ = false; }
   // Call it after each of those, and periodically, while the node serves.
   Effects advance(Time now, StoreEffects& out);
@@ -59,6 +62,13 @@ class DriveSalvage {
  private:
   enum class Step : std::uint8_t { attaching, identifying, opening, reading, walking, announcing };
 
+  // The first note. This node may lag behind the log, and must not take an older note for one of this salvage.
+  struct Barrier {
+    Vid vid = 0;
+    std::uint64_t number = 0;  // of the proposal; 0: none is in flight
+    bool is_applied = false;
+  };
+
   void refuse(std::string why);
   void on_label(Time now, const DiskDone& done, StoreEffects& out);
   bool is_of_this_cluster();
@@ -68,6 +78,7 @@ class DriveSalvage {
   [[nodiscard]] bool may_be_of_lost_entry(Oid oid) const;
   std::optional<peer::ObjectRequest> next_request(Time now, StoreEffects& out);
   void begin_announcing();
+  std::optional<cluster::CommandBody> propose_barrier();
   std::vector<cluster::CommandBody> announce();
 
   NodeId self_;
@@ -89,7 +100,8 @@ class DriveSalvage {
   bool waits_for_nodes_ = false;
   Time retry_at_ = 0;
   std::uint64_t failed_ = 0, without_space_ = 0, of_other_pools_ = 0, unknown_ = 0;  // objects
-  std::map<Vid, std::uint64_t> to_announce_;  // log index at which the last object was kept
+  std::map<Vid, std::uint64_t> to_announce_;  // a note counts if it has a higher log index
+  Barrier barrier_;
 };
 
 }  // namespace sd

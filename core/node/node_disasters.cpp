@@ -47,6 +47,7 @@ void Node::Impl::advance_salvage(Time now) {
   DriveSalvage::Effects effects = salvage->advance(now, replica_fx.store);
   if (effects.request) on_replica_request(identity.id(), std::move(*effects.request));
   for (cluster::CommandBody& command : effects.proposals) control.propose_untracked(now, std::move(command));
+  if (effects.barrier) salvage->on_barrier_proposed(control.propose(now, std::move(*effects.barrier)));
 }
 
 }  // namespace sd

@@ -166,7 +166,10 @@ void Node::Impl::on_own_reply(NodeId to, peer::ObjectReply&& reply) {
 bool Node::Impl::carry_outcomes(Effects& fx) {
   if (control.outcomes().empty()) return false;
   carried.outcomes.swap(control.outcomes());
-  for (const auto& [number, result] : carried.outcomes) fronts.clients.on_proposed(number, result, fx);
+  for (const auto& [number, result] : carried.outcomes) {
+    fronts.clients.on_proposed(number, result, fx);
+    if (DriveSalvage* salvage = storage.salvage()) salvage->on_outcome(number, result.status);
+  }
   carried.outcomes.clear();
   return true;
 }
