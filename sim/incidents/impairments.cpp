@@ -106,6 +106,10 @@ void slow_link(Stage& s) {
   }
   s.expect_service({others.front()}, 15 * lease);
   network.config.path = usual;
+  if (!s.member(victim).up) return;
+  // Its heartbeats queue behind the late packets, so it may yet be removed.
+  s.heal_network();
+  s.run(2 * (s.lease_end() + step));
 }
 
 // Two nodes cannot talk, and both reach all others. Every guest is served.
