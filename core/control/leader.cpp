@@ -271,12 +271,22 @@ void Leader::expel_absent(Time now) {
   }
 }
 
+// A drained node may still run guests, whose attachments would go with it. So a restart must not end its membership.
+static bool may_return_to_guests(const cluster::State& state, const cluster::Member& member, Time absent) {
+  constexpr Time longest_restart = seconds(600);
+  const auto is_there = [&](const auto& each) {
+    return std::ranges::count(each.second.list, member.id, &cluster::Attachment::node) > 0;
+  };
+  return absent < longest_restart && !state.is_replaced(member) && std::ranges::any_of(state.attachments, is_there);
+}
+
 // Those that are gone for good first stop getting the log, then leave the list.
 void Leader::forget_gone(Time now) {
   const raft::Raft& raft = *context_.raft;
   if (raft.config_index() > raft.commit_index()) return;
   for (const auto& [node, member] : context_.state.members) {
     if (!context_.state.is_forgettable(member) || raft.config().is_voter(node)) continue;
+    if (may_return_to_guests(context_.state, member, leadership_->absent_for(now, node))) continue;
     if (raft.config().is_learner(node)) return erase_learner(now, node);
     if (!leadership_->may_forget(now, node)) continue;
     SD_SOMETIMES(true, member_forgotten);

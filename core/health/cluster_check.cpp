@@ -127,7 +127,9 @@ void Check::service() {
 
 // Names the node by its id, because several members may have had its address.
 std::string Check::how_to_remove(const cluster::Member& member) {
-  if (member.draining) return "it is being drained, and leaves the node list when recovery has finished";
+  if (member.draining)
+    return "it is being drained, and leaves the node list when recovery has finished (with attached VDIs, after 10 "
+           "minutes at the earliest)";
   if (status_.leader_id == 0) return "it cannot be removed until the cluster has a leader";
   const std::string drain = "run " + advise(remedy::drain_node, member.id);
   const auto [pool, zones] = cluster::shortage_without(state_, member);

@@ -98,6 +98,22 @@ TEST(Members, ADrainedNodeCanBeTakenAwayWithoutLoss) {
   EXPECT_TRUE(s.read_all(0)) << s.trouble();
 }
 
+TEST(Members, ADrainedNodeKeepsItsAttachmentsUnlessItStaysAway) {
+  Scenario s({.nodes = 4, .copies = 2});
+  const NodeId id = s.status(3).id;
+  ASSERT_EQ(s.order(client::VdiAttach{"vol0"}, 3), "");
+  ASSERT_EQ(s.order(client::NodeDrain{id, true}), "");
+  ASSERT_TRUE(s.until([&] { return s.leader() < 3 && s.state(s.leader()).is_drained(id) && !s.status(3).voter; }));
+  s.kill({3});
+  s.run(seconds(20));
+  s.start({3});
+  ASSERT_TRUE(s.until([&] { return s.machine(3).running() && s.serves(3); })) << s.trouble();
+  EXPECT_EQ(s.state(3).attachments.size(), 1U);
+  s.kill({3});
+  EXPECT_TRUE(s.until([&] { return !s.state(0).member(id); }, seconds(620))) << s.trouble();
+  EXPECT_TRUE(s.state(0).attachments.empty());
+}
+
 // It needs no vote to lead, so it must give the others time to refuse it.
 TEST(Members, AnOldImageOfTheOnlyVoterNeverLeads) {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
