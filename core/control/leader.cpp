@@ -286,9 +286,9 @@ void Leader::forget_gone(Time now) {
   if (raft.config_index() > raft.commit_index()) return;
   for (const auto& [node, member] : context_.state.members) {
     if (!context_.state.is_forgettable(member) || raft.config().is_voter(node)) continue;
+    if (!leadership_->may_forget(now, node)) continue;  // this also limits the scans of the attachments
     if (may_return_to_guests(context_.state, member, leadership_->absent_for(now, node))) continue;
     if (raft.config().is_learner(node)) return erase_learner(now, node);
-    if (!leadership_->may_forget(now, node)) continue;
     SD_SOMETIMES(true, member_forgotten);
     context_.log(LogLine::Level::info, "node " + id_text(node) + ", formerly at " + to_string(member.address) +
                                            ", is permanently removed from the node list");
