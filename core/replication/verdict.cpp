@@ -304,10 +304,12 @@ bool awaits_no_more_strips(const Question& q) {
 // The object cannot be made of what has answered. A few strips are as lost as none, but only if an operator has given
 // up the others or none is awaited, and everybody else who may hold one has answered.
 Verdict too_few_left(const Question& q) {
-  // A declaration does not cover an object that has been written since: it has outlived that loss.
-  const bool has_outlived = q.declared_at != 0 && std::ranges::any_of(q.answers, [&](const Answer& answer) {
-                              return is_whole(answer) && settled_version(answer).log_index() >= q.declared_at;
-                            });
+  // A declaration does not cover an object that has been written since: it has outlived that loss. A pending write
+  // counts too, unless it is a first write, which may be the note of that loss.
+  const auto is_written_since = [&](const Answer& answer) {
+    return is_whole(answer) && settled_version(answer) != Version{} && answer.version.log_index() >= q.declared_at;
+  };
+  const bool has_outlived = q.declared_at != 0 && std::ranges::any_of(q.answers, is_written_since);
   bool given_up = awaits_no_more_strips(q);
   for (const Period& period : q.periods) {
     given_up = given_up || (!has_outlived && too_many_given_up(period, q));
