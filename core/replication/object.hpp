@@ -50,7 +50,7 @@ struct Object {
   Doubts doubts;
   Room room;
   Receipts receipts;
-  bool has_surplus = false;  // peering left a misplaced copy that it could have removed
+  bool has_surplus = false;  // peering found a misplaced copy whose space it can free
   ActingSet damaged;         // members whose damaged blocks are to be replaced by the next peering
 
   // The versions that were given out.

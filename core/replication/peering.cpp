@@ -533,7 +533,7 @@ void Peering::tell_without_room(NodeId member) {
 Next Peering::establish() {
   const bool nothing = winner_ == Version{};
   const bool skipped = nothing && !object_.redundancy.coded() && SD_BUG(show_unwritten_zeros);
-  if (may_exclude_ && object_.oid.is_data()) find_surplus();
+  if (object_.oid.is_data()) find_surplus();
   // A drive that is taken back may have a newer write that was never acknowledged.
   const auto misses_drive = [](const Answer& answer) {
     return answer.reply.incomplete && answer.reply.blind_through != 0;

@@ -147,6 +147,7 @@ class Peering {
   Next read_from_holders();
   peer::ObjectRequest exclusion_request(NodeId member) const;
   Next on_exclusion_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
+  bool may_remove_misplaced() const;
   void find_surplus();
   Next conclude(bool needs_flush);
   Next flush(Stage stage);
@@ -184,7 +185,13 @@ class Peering {
   bool background_ = false;  // nobody waits for the object
   bool lossy_ = false;       // a new or repaired copy lacks blocks
   // Of misplaced copies:
-  std::vector<std::pair<NodeId, Version>> surplus_;  // to be removed
+  struct Release {  // frees space once the decision is durable
+    NodeId replica;
+    peer::ObjectRequest::Op op;
+    std::uint8_t strip;
+    Version version;
+  };
+  std::vector<Release> releases_;
   bool leaves_surplus_ = false;
 };
 

@@ -122,30 +122,37 @@ Next Peering::on_exclusion_reply(Op& op, NodeId from, const Reply& reply) {
 
 // A misplaced copy may go once all `copies` acting replicas durably hold a version of this generation. Every later
 // peering has to cover this epoch, so it finds that version or a newer one, whatever the former replica replies.
+bool Peering::may_remove_misplaced() const {
+  const auto lacks_blocks = [&](const Answer& answer) {
+    return contains(object_.acting, answer.from) && answer.reply.lossy && answer.reply.newest() == winner_;
+  };
+  return may_exclude_ && winner_ != Version{} && object_.acting.size() >= object_.redundancy.size() && !lossy_ &&
+         std::ranges::none_of(answers_, lacks_blocks);
+}
+
+// The room for pending writes is small, and later commits go only to the acting replicas. So the pending writes of a
+// misplaced strip that stays are committed, even dropped ones: the durable record of this decision outranks them all.
 void Peering::find_surplus() {
-  if (winner_ == Version{} || object_.acting.size() < object_.redundancy.size() || lossy_) return;
-  for (const Answer& answer : answers_)
-    if (contains(object_.acting, answer.from) && answer.reply.lossy && answer.reply.newest() == winner_) return;
-  for (const Answer& answer : answers_) {
-    // Nothing else would free the room of a misplaced strip's pending writes, and that room is small.
+  const bool may_remove = may_remove_misplaced();
+  for (const auto& [from, reply] : answers_) {
+    if (contains(object_.acting, from)) continue;
     const bool has_pending =
-        !answer.reply.pending.empty() && !contains(holders_, answer.from) && !SD_BUG(misplaced_strip_keeps_room);
-    if (contains(object_.acting, answer.from) || !(answer.reply.exists || has_pending) ||
-        answer.reply.blind_through != 0)
-      continue;
-    if (answer.reply.needs_room || has_pending)
-      surplus_.emplace_back(answer.from, answer.reply.newest());
-    else
-      leaves_surplus_ = true;
+        !reply.pending.empty() && !contains(without_room_, from) && !SD_BUG(misplaced_strip_keeps_room);
+    const bool is_spare = may_remove && (reply.exists || has_pending) && reply.blind_through == 0;
+    leaves_surplus_ = leaves_surplus_ || is_spare || has_pending;
+    if (is_spare && reply.needs_room)
+      releases_.push_back({from, Request::Op::collect, 0, reply.newest()});
+    else if (has_pending)
+      releases_.push_back({from, Request::Op::settle, reply.strip, reply.newest()});
   }
-  if (!surplus_.empty()) final_ = false;
+  if (!releases_.empty()) final_ = false;
 }
 
 // The acting replicas hold the winner. The flush that ends the recovery scan may be over, so a late copy needs its own.
 // `needs_flush`: the recorded decision must be durable too.
 Next Peering::conclude(bool needs_flush) {
   const bool was_short = without_room_.empty() && context_.shortfall.contains(object_.oid);
-  if (!needs_flush && !was_short && surplus_.empty()) return {Next::Kind::ready};
+  if (!needs_flush && !was_short && releases_.empty()) return {Next::Kind::ready};
   return flush(Stage::flushing);
 }
 
@@ -167,11 +174,12 @@ Next Peering::on_flush_reply(Op& op, NodeId from, const Reply& reply) {
   if (stage_ == Stage::securing) return kept_back_ != 0 ? pull_kept_back() : exclude();
   if (without_room_.empty()) context_.shortfall.set(context_.now, object_.oid, {});
   // No reply is awaited: a replica that still needs the space reports its copy again.
-  for (const auto& [member, version] : surplus_) {
-    SD_SOMETIMES(true, surplus_released);
-    Request request = context_.make(Request::Op::collect, 0, object_.oid);
-    request.version = version;
-    context_.send(member, std::move(request));
+  for (const Release& release : releases_) {
+    SD_SOMETIMES(release.op == Request::Op::collect, surplus_released);
+    Request request = context_.make(release.op, 0, object_.oid);
+    request.strip = release.strip;
+    request.version = release.version;
+    context_.send(release.replica, std::move(request));
   }
   return {Next::Kind::ready};
 }

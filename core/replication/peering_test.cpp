@@ -55,26 +55,40 @@ TEST(Peering, TheLastOlderCopyIsOverwrittenOnlyWhenANewCopyIsDurable) {
   });
 }
 
-TEST(Peering, RemovesAMisplacedStripWhosePendingWritesNobodyWouldCommit) {
-  expect_only_bug_breaks(SimBug::misplaced_strip_keeps_room, [] {
-    const NodeId former = PeeringBench({2, 1}, disasters_level, {}, 4).requests().at(0).first;
-    PeeringBench bench({2, 1}, disasters_level, {cluster::Drain{former, true}}, 4);
-    const auto reply_of = [&](NodeId node) {
-      peer::ObjectReply reply = bench.copy_at(node == former ? 1 : 2);
-      reply.strip = static_cast<std::uint8_t>(node > former ? node - 1 : std::min<NodeId>(node, 3));
-      if (node == former) reply.pending = {std::exchange(reply.version, {})};
-      return reply;
-    };
-    const auto is_removal = [&](const auto& each) {
-      return each.first == former && each.second.op == peer::ObjectRequest::Op::collect;
-    };
-    for (int stage = 0; stage < 8 && !bench.requests().empty(); ++stage) {
-      if (std::ranges::any_of(bench.requests(), is_removal)) return true;
-      if (bench.requests().front().second.op == peer::ObjectRequest::Op::read) break;
-      bench.reply_to_all(reply_of);
+enum class Acting : std::uint8_t { have_the_object, have_nothing, lack_blocks };
+
+// Whether the pending write of a drained node's strip is committed, and only after a flush.
+bool frees_misplaced_strip(Acting acting, Level level) {
+  using Kind = peer::ObjectRequest::Op;
+  const NodeId former = PeeringBench({2, 1}, level, {}, 4).requests().at(0).first;
+  PeeringBench bench({2, 1}, level, {cluster::Drain{former, true}}, 4);
+  const Version pending = bench.copy_at(1).version;
+  const auto reply_of = [&](NodeId node) {
+    peer::ObjectReply reply = bench.copy_at(2);
+    reply.lossy = acting == Acting::lack_blocks;
+    reply.strip = static_cast<std::uint8_t>(node > former ? node - 1 : std::min<NodeId>(node, 3));
+    if (node == former) reply.pending = {pending};
+    if (node == former || acting == Acting::have_nothing) reply.version = {}, reply.exists = false;
+    return reply;
+  };
+  const auto is_commit = [&](const auto& each) {
+    return each.first == former && each.second.op == Kind::settle && each.second.version == pending;
+  };
+  for (int stage = 0; stage < 8 && !bench.requests().empty(); ++stage) {
+    const Kind kind = bench.requests().front().second.op;
+    if (kind == Kind::read || std::ranges::any_of(bench.requests(), is_commit)) return false;
+    bench.reply_to_all(reply_of);
+    if (kind == Kind::flush) return std::ranges::any_of(bench.requests(), is_commit);
+  }
+  return false;
+}
+
+TEST(Peering, CommitsThePendingWritesOfAMisplacedStrip) {
+  for (const Level level : {Level{4}, disasters_level})
+    for (const Acting acting : {Acting::have_the_object, Acting::have_nothing, Acting::lack_blocks}) {
+      SCOPED_TRACE(std::to_string(level) + ", case " + std::to_string(std::to_underlying(acting)));
+      expect_only_bug_breaks(SimBug::misplaced_strip_keeps_room, [&] { return frees_misplaced_strip(acting, level); });
     }
-    return false;
-  });
 }
 
 TEST(Peering, TheOnlyCopyIsFlushedBeforeAnEmptyOrInterruptedReplicaIsExcluded) {
