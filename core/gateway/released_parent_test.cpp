@@ -74,6 +74,30 @@ TEST_F(ReleasedParent, IsNotMistakenForTheCloneWithItsIdentity) {
   expect_read_served_here();
 }
 
+// No write follows that entry, so the leftover of an interrupted copy would become the object.
+TEST_F(ReleasedParent, ItsTombstoneIsAdoptedOnlyAfterALookForLeftovers) {
+  const cluster::Vdi& child = *state.find("a");
+  state.vdis.at(parent.vid).parent = state.find("clone")->vid;  // something for the tombstone to hide
+  const std::string owners = ObjectMap::encode_answer({ObjectMap::tombstone_of(parent.vid)});
+  gateway.on_reply(now, 2, peer::GatewayReply{question, Status::ok, {pool.copy_of(owners)}}, effects);
+  expect_read_served_here();
+  ASSERT_EQ(state.epochs.size(), 1u) << "all is clean";
+
+  IoRequest adopt;
+  adopt.kind = IoRequest::Kind::adopt;
+  adopt.vid = child.vid;
+  adopt.created_index = child.known_as;
+  adopt.length = 1;
+  adopt.of_heir = true;
+  adopt.payload = Layer{}.encode(pool);
+  gateway.submit(now, 2, std::move(adopt), effects);
+  ASSERT_FALSE(effects.volume.requests.empty());
+  for (const auto& [node, request] : effects.volume.requests) {
+    EXPECT_EQ(request.op, peer::ObjectRequest::Op::query);
+    EXPECT_EQ(request.oid, Oid::data(child.vid, 0));
+  }
+}
+
 // Its children may have overwritten the range, and the parent freed it.
 TEST(ReadOfAVdi, IsRepeatedIfItsEntryIsDeletedAsASnapshotMeanwhile) {
   expect_only_bug_breaks(SimBug::read_outlasts_entry, [] {

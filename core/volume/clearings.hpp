@@ -1,7 +1,6 @@
-// Before an object's first entry in the index, while history is open: members may hold an object of that name which no
-// index names, because the power failed before its entry was durable. It must be gone for good before the entry may be:
-// a later loss of power could keep the entry and lose the first write, and what guests have seen as zeros would come
-// back.
+// Before an object's first entry in the index: members may hold an object of that name which no index names, because
+// the power failed before its entry was durable. It must be gone for good before the entry may be: a later loss of
+// power could keep the entry and lose the first write, and what guests have seen as zeros would come back.
 //
 //   asking -> (somebody holds one) -> securing -> removing -> flushing -> done
 //          -> (nobody does) --------------------------------------------> done

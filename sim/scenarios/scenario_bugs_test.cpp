@@ -446,6 +446,35 @@ TEST(PlantedBugs, AnObjectThatNoIndexNamedComesBackWithTheNextEntry) {
   });
 }
 
+// Likewise, but recovery has finished, and the collector has not removed the object yet.
+TEST(PlantedBugs, AnUncollectedObjectComesBackWithTheNextEntryOfACleanVdi) {
+  expect_caught(SimBug::keep_orphans, [] {
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+      constexpr std::uint32_t nodes = 5;
+      Scenario s({.nodes = nodes, .copies = 1, .seed = seed});
+      EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
+      for (const bool entry_is_late : {true, false}) {
+        for (std::uint32_t node = 0; node < nodes; ++node)
+          s.delay_syncs(node, entry_is_late ? s.holds_index(node) : s.holds(node, 0));
+        s.ask(OpClass::write, 0, entry_is_late ? 0 : 64, 8);
+        s.run(milliseconds(300));
+        s.power_off_all();
+        for (std::uint32_t node = 0; node < nodes; ++node) s.delay_syncs(node, false);
+        s.start({0, 1, 2, 3, 4});
+        s.until([&] { return s.serving() == nodes; });
+        if (entry_is_late) {
+          EXPECT_TRUE(s.until([&] { return s.state(0).epochs.size() == 1; }));
+          s.machine(0).order(cluster::SwitchRecovery{false});
+        }
+        s.reconnect(0);
+        s.read(0, 0, 256);
+        if (!s.trouble().empty()) return s.trouble();
+      }
+    }
+    return std::string();
+  });
+}
+
 // Likewise, but the only node with the leftover is away while the next entry is set.
 TEST(PlantedBugs, ALeftoverOnAnAbsentNodeComesBackWithTheNextEntry) {
   expect_caught(SimBug::forget_absent_orphan, [] {
