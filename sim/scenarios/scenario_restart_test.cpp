@@ -167,8 +167,8 @@ TEST(ColdStart, AfterLossesOfPowerInEveryOrder) {
 // The power fails when an object is on its member's disk, and the index does not name it yet on its own. It was never
 // flushed, and is gone once it was read as zeros: a first write of another place does not bring it back.
 TEST(ColdStart, AnObjectThatNoIndexNamesDoesNotComeBack) {
-  bool voided = false;
-  for (std::uint64_t seed = 1; seed <= 6 || (!voided && seed <= 300); ++seed) {
+  bool cleared = false;
+  for (std::uint64_t seed = 1; seed <= 6 || (!cleared && seed <= 300); ++seed) {
     Scenario s({.nodes = 4, .copies = 1, .seed = seed});
     ASSERT_EQ(s.read(0, 0, 8), Answer::ok);
     Scenario::Nodes names;
@@ -189,10 +189,34 @@ TEST(ColdStart, AnObjectThatNoIndexNamesDoesNotComeBack) {
     EXPECT_EQ(s.read(1, index * Scenario::object, 8), Answer::ok);
     EXPECT_EQ(s.write(1, index * Scenario::object + 64, 8), Answer::ok);
     EXPECT_EQ(s.read(1, index * Scenario::object, 8), Answer::ok) << s.trouble();
-    voided |= s.came_by(Probe::first_write_voids);
+    cleared |= s.came_by(Probe::orphan_cleared);
     EXPECT_EQ(s.settle(), "") << "seed " << seed;
   }
-  EXPECT_TRUE(voided);
+  EXPECT_TRUE(cleared);
+}
+
+TEST(ColdStart, AFirstWriteThatOnlyOneStripHasKeptIsReplaced) {
+  const Scenario::Nodes all{0, 1, 2, 3, 4};
+  Scenario s({.nodes = 5, .copies = 2, .data_strips = 2, .objects = 32});
+  ASSERT_EQ(s.read(0, 0, 8), Answer::ok);
+  const auto strips_beside_index = [&](std::uint32_t object) {
+    return std::ranges::count_if(all, [&](std::uint32_t node) { return s.holds_index(node) && s.holds(node, object); });
+  };
+  std::uint32_t index = 0;
+  while (index < 31 && strips_beside_index(index) != 1) ++index;
+  const std::uint64_t first = index * Scenario::object;
+  for (const std::uint32_t node : all) s.delay_syncs(node, !s.holds_index(node));
+  s.ask(OpClass::write, 0, first, 16);
+  s.ask(OpClass::flush, 0, 0, 0);
+  s.run(seconds(5));
+  s.power_off_all();
+  for (const std::uint32_t node : all) s.delay_syncs(node, false);
+  s.start(all);
+  ASSERT_TRUE(s.until([&] { return s.redundant(); })) << s.trouble();
+  EXPECT_EQ(s.write(1, first + 64, 8), Answer::ok);
+  EXPECT_EQ(s.read(1, first, 128), Answer::ok) << s.trouble();
+  EXPECT_TRUE(s.came_by(Probe::first_write_voids));
+  EXPECT_EQ(s.settle(), "");
 }
 
 TEST(ColdStart, WithOneNodeMissingServesEverything) {
