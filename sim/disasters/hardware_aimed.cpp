@@ -71,6 +71,9 @@ void Hardware::rebuild(MachineId node) {
   if (!victim.running() || (victim.disks_in_use().size() < 2 && !has_drives_to_salvage(node)) ||
       !keeps_majority_without(victim))
     return;
+  // A rebuild refuses to start with a failed drive. `rebuild_without_a_drive` follows its advice to leave that out.
+  for (std::uint8_t number = 1; number < victim.drives(); ++number)
+    if (drives_.contains({node, number}) && !is_to_salvage({node, number})) return;
   stage_.trace("faults", victim.name() + " is rebuilt");
   assess();
   victim.die(false);

@@ -172,6 +172,8 @@ void Guest::far_end_told(StreamId stream) {
 
 void Guest::node_died(MachineId node, bool power) {
   if (power && vhost_ && vhost_->host() == node) host_lost_power_ = true;
+  // It would send nothing more, and so get no reset. A scripted guest's timeout is longer than its test waits.
+  if (power && pinned_ && gateway_ == node && stream_ != 0 && !client_->ready()) drop("its node has lost power");
   gateway_knows([&](const Vm::Lost& lost) { return lost.gateway == node; });
   for (Left& left : left_)
     if (left.gateway == node && left.owner_index == 0) left.owner_index = world_.checkers->owner_index(export_name_);
