@@ -339,9 +339,11 @@ void Index::begin_drop(std::uint32_t index, const Drop& drop) {
   if (is_changing(index)) return end_drop(index, drop, Status::busy);
   const Oid oid = Oid::data(context_.vid, index);
   const replication::Object* object = objects_.find(oid);
-  const bool is_recovering = (object && !object->ready) || context_.shortfall.contains(oid);
+  const bool is_short = context_.shortfall.contains(oid), is_recovering = is_short || (object && !object->ready);
   if (drop.of < Drop::Of::shared && !objects_.forget_named(oid)) return end_drop(index, drop, Status::busy);
   dropping_.emplace(index, drop).first->second.interrupts_recovery = is_recovering && !objects_.find(oid);
+  // A scan waits for the drop of an object that it has open, but passes one that lacks a copy for want of space.
+  if (is_short && !context_.shortfall.contains(oid)) waiters_.interrupted_recovery(oid);
   write_to_index(index, drop.after, Op::Cause::Purpose::drop_entry);
 }
 

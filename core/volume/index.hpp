@@ -29,6 +29,8 @@ class Index final : private CopyUps::Host {
     virtual void dropped(std::uint64_t io, Status status) = 0;
     virtual void removed(std::uint32_t index, Status status) = 0;
     virtual void amended(std::uint64_t asker, Status status) = 0;
+    // A drop has stopped the object's recovery, and may yet fail.
+    virtual void interrupted_recovery(Oid oid) = 0;
 
    protected:
     ~Waiters() = default;

@@ -1,5 +1,6 @@
 // An owner's index entries that are wrong, or whose write fails.
 #include "core/base/planted_bug_test.hpp"
+#include "core/peer/listing.hpp"
 #include "core/volume/layer.hpp"
 #include "core/volume/sparse_disk_test.hpp"
 
@@ -117,6 +118,39 @@ TEST(IndexEntries, AFailedDropDoesNotEndTheRecoveryOfItsObject) {
   disk.before_reply = nullptr;
   disk.run(seconds(1));
   EXPECT_TRUE(disk.recovers_within(seconds(1)));
+}
+
+TEST(IndexEntries, ADropInFlightDoesNotEndTheRecoveryOfAnObjectThatLacksSpace) {
+  using Kind = peer::ObjectRequest::Op;
+  for (const bool is_ordered : {false, true}) {
+    BufferPool pool;
+    SparseDisk disk(reserve_level);
+    disk.relabel("a", 2 * limits::object_size);
+    disk.write(limits::object_size);
+    disk.lose_copy(2, 1);
+    const peer::Listed copy{.oid = Oid::data(disk.vid(), 1),
+                            .version = {Version::generation_of(disk.state().generation(disk.vid()), 0), 1}};
+    disk.apply(cluster::Remove{3, 1});
+    if (is_ordered) disk.begin_scan();
+    unsigned pulls = 0, lists = 0;
+    disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply& reply) {
+      if (request.op == Kind::list) {
+        peer::Listing listing;
+        if (++lists % 2 == 1 && request.oid <= copy.oid) listing.objects = {copy};
+        reply.payload.push_back(pool.copy_of(peer::encode_listing(listing)));
+      }
+      if (!request.oid.is_data()) return request.op != Kind::write || request.length == 0;
+      if (request.op == Kind::pull) reply.status = Status::no_space, ++pulls;
+      return true;
+    };
+    EXPECT_FALSE(disk.recovers_within(milliseconds(500)));
+    ASSERT_GT(pulls, 0U);
+    EXPECT_EQ(disk.ask(IoRequest::Kind::drop, limits::object_size, 1), std::nullopt);
+    if (is_ordered)
+      EXPECT_FALSE(disk.volume().scan_result().value().left.empty());
+    else
+      EXPECT_FALSE(disk.recovers_within(milliseconds(500)));
+  }
 }
 
 // One replica refuses the entry, and peering adopts it from the others.

@@ -65,6 +65,15 @@ void DiskRecovery::on_generation() {
   inventory_.reset();
 }
 
+void DiskRecovery::on_interrupted(Oid oid) {
+  const ObjectRange object = ObjectRange::of(oid);
+  if (object.begin < range_.begin || object.begin >= range_.end || context_.is_clean()) return;
+  if (order_)
+    result_.left.include(object);
+  else
+    end_order();
+}
+
 void DiskRecovery::on_inventory(NodeId from, const peer::ObjectReply& reply) {
   if (lists_) lists_->on_reply(from, reply);
   if (inventory_) inventory_->on_reply(from, reply);

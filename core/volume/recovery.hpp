@@ -43,6 +43,8 @@ class DiskRecovery {
   // A member has answered something.
   void on_reply();
   void on_generation();
+  // The object has left the owner's table before it was redundant. A scan that has passed it must be repeated.
+  void on_interrupted(Oid oid);
   void on_request_ended(std::uint64_t io, bool ok);
   // While all is redundant. True: a sweep for a new baseline is due or under way, and wants `start`.
   bool renews(Time now);

@@ -75,6 +75,7 @@ class SparseDisk {
   Vid vid() const { return vid_; }
   const cluster::State& state() const { return state_; }
   const Volume& volume() const { return *volume_; }
+  void begin_scan() { volume_->begin_scan({.range = ObjectRange::of(vid_)}); }
 
   // The status of a client's request; nothing if it is still in flight.
   std::optional<Status> ask(IoRequest::Kind kind, std::uint64_t offset, std::uint32_t length) {
@@ -107,6 +108,7 @@ class SparseDisk {
       stored_[{member, Oid::index_object(vid_, place.index_object)}].bytes[place.offset] =
           ObjectMap::encode_entry(entry);
   }
+  void lose_copy(NodeId member, std::uint32_t index) { stored_.erase({member, Oid::data(vid_, index)}); }
   // Whether the owner's node has a copy of the data object.
   bool stores(std::uint32_t index) { return stored_[{self, Oid::data(vid_, index)}].version != Version{}; }
 

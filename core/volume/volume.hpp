@@ -164,6 +164,7 @@ class Volume final : private replication::OpOwner,
     if (oid.is_data()) shared_reads_.on_peered(oid.index());
   }
   void removed(std::uint32_t index, Status status) override { removals_.on_removed(index, status); }
+  void interrupted_recovery(Oid oid) override { recovery_.on_interrupted(oid); }
   void amended(std::uint64_t asker, Status status) override {
     cached_.forget();
     audit_.on_done(asker, status, {});
