@@ -25,17 +25,6 @@ void write_zeros_instead(Op& trim, BufferPool& pool) {
   trim.payload.push_back(pool.zeros(trim.length));
 }
 
-// Whether replicas may store the object although no entry names it. Collectors remove such an orphan only some time
-// after its range is clean. A first write replaces the harmless leftover of an interrupted copy. But an orphan whose
-// entry was lost holds a guest's data, which would come back if that write were lost too.
-bool may_meet_orphan(const replication::Context& context, const Op& op) {
-  const cluster::State& state = context.state;
-  if (!context.is_clean() || op.kind != Op::Kind::write) return true;
-  std::uint64_t last_loss = state.level >= keepers_level ? state.level_since : state.epochs.back().log_index;
-  for (const auto& [id, member] : state.members) last_loss = std::max(last_loss, member.lost_volatile_at);
-  return last_loss > state.find(context.vid)->created_index;
-}
-
 }  // namespace
 
 bool Index::load(std::uint32_t page) {
@@ -214,6 +203,19 @@ std::uint32_t Index::trimmed_length(const Op& op) const {
   return to_end ? limits::object_size - op.offset : op.length;
 }
 
+// Whether replicas may store the object although no entry names it. Collectors remove such an orphan only some time
+// after its range is clean. A first write replaces the harmless leftover of an interrupted copy. But an orphan whose
+// entry was lost holds a guest's data, which would come back if that write were lost too.
+bool Index::may_meet_orphan(const Op& op) {
+  const cluster::State& state = context_.state;
+  if (!context_.is_clean() || op.kind != Op::Kind::write) return true;
+  const std::uint64_t epoch = state.epochs.back().log_index;
+  if (std::exchange(last_loss_as_of_, epoch) != epoch)  // each loss begins an epoch
+    for (const auto& [id, member] : state.members) last_loss_ = std::max(last_loss_, member.lost_volatile_at);
+  const std::uint64_t unrecorded_until = state.level >= keepers_level ? state.level_since : epoch;
+  return std::max(last_loss_, unrecorded_until) > state.find(context_.vid)->created_index;
+}
+
 void Index::write_entry(std::uint32_t index, std::uint64_t id) {
   SD_ASSERT(!drops(index), "operations wait while their entry is being dropped");
   const Op& op = *context_.ops.find(id);
@@ -232,7 +234,7 @@ void Index::write_entry(std::uint32_t index, std::uint64_t id) {
     return;
   }
   if (!first) return;
-  if (may_meet_orphan(context_, op) && !SD_BUG(keep_orphans))
+  if (may_meet_orphan(op) && !SD_BUG(keep_orphans))
     clear(index);
   else
     set_entry(index);

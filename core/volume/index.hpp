@@ -155,6 +155,7 @@ class Index final : private CopyUps::Host {
   std::uint32_t trimmed_length(const replication::Op& op) const;
   Pieces pieces_needed(const replication::Op& op) const;
   bool can_go_around(replication::Op& op, const CopyUps::Gaps& gaps) const;
+  bool may_meet_orphan(const replication::Op& op);
   void set_entry(std::uint32_t index);
   void write_to_index(std::uint32_t index, const ObjectMap::Object& object, replication::Op::Cause::Purpose purpose);
   void cleared(std::uint32_t index);
@@ -175,6 +176,9 @@ class Index final : private CopyUps::Host {
   std::map<std::uint32_t, std::vector<ObjectMap::Object>> half_loaded_;  // pages that wait for what ancestors have
   std::map<std::uint32_t, Drop> dropping_;
   std::map<std::uint32_t, Drop> failed_drops_;  // their entries may take effect all the same
+
+  // Log indexes: of the last loss of unflushed writes at any node, and of the epoch in which that was looked up.
+  std::uint64_t last_loss_ = 0, last_loss_as_of_ = 0;
   Time drop_again_at_ = 0;
   Clearings clearings_;
   FootprintKeeper footprint_;
