@@ -541,10 +541,17 @@ void Opening::note_lost_changes(Object& o, const journal::Record& record) {
   }
 }
 
-// The valid prefix ends here. What stands where the next batch may go claims to be that batch, and was not taken. It
-// must not become whole later: this incarnation may write the same bytes there once more, and lose with the power the
-// header that they were meant for.
+// Later batches may have said that the data of replayed ones was synced. Once the header before them is erased, only a
+// superblock can say so.
 void Opening::end_scan() {
+  if (std::ranges::any_of(scan_.leftovers, [](std::uint64_t at) { return at != nowhere; })) must_mirror_ = true;
+  begin_probe();
+}
+
+// What stands where the next batch may go claims to be that batch, and was not taken. It must not become whole later:
+// this incarnation may write the same bytes there once more, and lose with the power the header that they were meant
+// for. False while it is being erased.
+bool Opening::erase_leftovers() {
   stage_ = Stage::erasing;
   erase_ = {};
   for (auto& at : scan_.leftovers) {
@@ -559,7 +566,7 @@ void Opening::end_scan() {
                    {context_.zeros.part(0, block_size)}});
   }
   SD_SOMETIMES(erase_.left > 0, journal_tail_erased);
-  if (erase_.left == 0) begin_probe();
+  return erase_.left == 0;
 }
 
 void Opening::on_erase(Status status) {
@@ -568,10 +575,7 @@ void Opening::on_erase(Status status) {
     return;
   }
   if (--erase_.left > 0) return;
-  if (erase_.synced) {
-    begin_probe();
-    return;
-  }
+  if (erase_.synced) return finish();
   erase_ = {1, true};
   context_.disk(DiskOp::Kind::sync, journal_file(), make_tag(Tag::erase, 0));
 }
@@ -651,7 +655,7 @@ void Opening::finish() {
   stage_ = Stage::noting;
   journal_.end_replay();
   if (journal_.super().placed_sequence > journal_.completed()) must_mirror_ = true;
-  if (!note_checked()) return;
+  if (!note_checked() || !erase_leftovers()) return;
   stage_ = Stage::done;
   if (lost_batches_) {
     // Metadata and later batches bear the numbers of the lost ones, of two laps at most. None may be used again.

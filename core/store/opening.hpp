@@ -1,7 +1,7 @@
 // Opening: find the objects, make a journal or replay the one that is there.
 //
-//   listing -> loading -> formatting -------------------------------> noting -> done
-//                      -> syncing -> scanning -> erasing -> probing -> noting -> done
+//   listing -> loading -> formatting ---------------------> noting ------------> done
+//                      -> syncing -> scanning -> probing -> noting -> erasing -> done
 //
 // The journal, and each file that replay reads, is first synced and dropped from the page cache (sync_and_evict), so
 // replay sees only durable data, even after a failed sync. Object data that an earlier incarnation did not sync are
@@ -56,10 +56,10 @@ class Opening {
     formatting,
     syncing,
     scanning,
-    erasing,
     probing,
     halted,
     noting,
+    erasing,
     done
   };
   static constexpr std::uint64_t nowhere = UINT64_MAX;
@@ -150,6 +150,7 @@ class Opening {
   void check_pending();
   void note_lost_changes(Object& o, const journal::Record& record);
   void end_scan();
+  bool erase_leftovers();
   void on_erase(Status status);
   void begin_probe();
   void probe();

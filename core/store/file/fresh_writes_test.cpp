@@ -233,5 +233,26 @@ TEST_P(FreshFiles, SurviveCrashesInTwoReplays) {
                          [&] { return std::ranges::all_of(std::views::iota(0U, 30U), survives); });
 }
 
+// The batch that confirms a flushed write lies behind one that replay refuses and erases.
+TEST_P(FreshWrites, DamageToFlushedDataIsReportedAfterAnInterruptedReplay) {
+  for (std::uint64_t steps_of_first_replay = 0; steps_of_first_replay < 40; ++steps_of_first_replay) {
+    StoreBench bench(options());
+    bench.write(object(0), {1, 1}, {}, 0, bench.pattern(large, 1));
+    bench.flush();
+    const Slice flushed = bench.pattern(large, 2), torn = bench.pattern(large, 3);
+    bench.write(object(1), {1, 1}, {}, 0, flushed);
+    bench.store->flush(bench.now, ++bench.ticket, bench.fx);
+    bench.store->write(bench.now, ++bench.ticket, object(2), {1, 1}, {}, 0, Slice(torn), bench.fx);
+    bench.wait(bench.ticket - 1);
+    bench.crash(false);
+    bench.rot(object(1), flushed);
+    bench.rot(object(2), torn);
+    bench.start(steps_of_first_replay);
+    bench.restart(false);
+    EXPECT_FALSE(bench.query(object(2)).info.exists);
+    ASSERT_EQ(bench.read(object(1), 0, block).status, Status::damaged) << steps_of_first_replay;
+  }
+}
+
 }  // namespace fresh_writes_test
 }  // namespace sd
