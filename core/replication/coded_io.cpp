@@ -325,7 +325,9 @@ std::unique_ptr<CodedIo> plan(const Object& object, const Op& op, bool empty) {
   if (op.kind == Op::Kind::read)
     return take_ranges(object, op, touched, *io) || take_rows(object, op, *io) ? std::move(io) : nullptr;
   const std::uint32_t stripe = geometry.stripe();
-  const std::uint32_t first_whole = up(op.offset, stripe), end_whole = down(end_of(op), stripe);
+  // The object's last stripe may be short.
+  const std::uint32_t first_whole = up(op.offset, stripe),
+                      end_whole = end_of(op) == object_size ? up(object_size, stripe) : down(end_of(op), stripe);
   io->new_parity = io->whole_rows = first_whole < end_whole;
   if (io->new_parity) {
     io->row_begin = down(op.offset, stripe) / stripe * geometry.unit();

@@ -102,6 +102,7 @@ struct Op {
   Cause cause;
   Object* object = nullptr;
   std::uint32_t offset = 0, length = 0;
+  std::uint32_t padding = 0;      // write, zero: the part of `length` that vdi_end.hpp has added
   bool blocks = false;            // read: which blocks are allocated; `length` is that of the answer
   bool asked_for_room = false;    // write: full members were asked since it came
   bool met_full_journal = false;  // write: a replica has refused it for that reason once

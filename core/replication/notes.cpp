@@ -4,14 +4,10 @@
 #include <cstring>
 
 #include "core/base/sim_bug.hpp"
-#include "core/cluster/sources.hpp"
+#include "core/replication/vdi_end.hpp"
 
 namespace sd::replication::notes {
 namespace {
-
-std::uint32_t bytes_in_vdi(const Context& context, std::uint32_t index) {
-  return static_cast<std::uint32_t>(cluster::bytes_in_object(context.state.find(context.vid)->size, index));
-}
 
 // A VDI may end inside a block.
 Blocks overwritten_by(const Context& context, const Object& object, const Op& op) {

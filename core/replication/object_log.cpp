@@ -7,6 +7,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/replication/notes.hpp"
+#include "core/replication/vdi_end.hpp"
 #include "core/replication/write_floor.hpp"
 
 namespace sd::replication {
@@ -227,6 +228,7 @@ void ObjectLog::pump_ready(Object& object) {
     }
     if (object.writes.size() + object.preparing.size() >= context_.limits.writes_per_object) return;
     if (object.receipts.holds(context_, object, op)) return;
+    pad_at_vdi_end(context_, object, op);
     const std::optional<Status> by_note = notes::admit_write(context_, object, op);
     if (!by_note) return;
     if (object.redundancy.coded() &&
@@ -506,7 +508,7 @@ void ObjectLog::ready(Object& object) {
     if (held && too_few) op.attempt = Attempt::any;
     if (held && !too_few)
       done.push_back(id);
-    else if (object.redundancy.coded() || too_few || object.note || op.change || !again.empty())
+    else if (object.redundancy.coded() || too_few || object.note || op.change || op.failures.repaired || !again.empty())
       again.push_back(id);
     else
       writes_.start(object, id);

@@ -24,27 +24,6 @@ TEST(Removals, DoNotPushEachOtherOutOfASmallObjectTable) {
   });
 }
 
-// How much of the object a trim of the whole VDI clears.
-std::uint32_t trimmed_bytes(const std::string& name, std::uint32_t size) {
-  SparseDisk disk(trim_level);
-  disk.write(0);
-  disk.relabel(name, size);
-  std::uint32_t trimmed = 0;
-  disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply&) {
-    if (request.op == peer::ObjectRequest::Op::zero) trimmed = request.length;
-    return true;
-  };
-  EXPECT_EQ(disk.ask(IoRequest::Kind::zero, 0, size), Status::ok);
-  return trimmed;
-}
-
-TEST(Trims, OfAStagingVdiCoverTheRestOfItsLastObject) {
-  constexpr std::uint32_t size = 61 * limits::sector_size;
-  EXPECT_EQ(trimmed_bytes("a", size), size);
-  expect_only_bug_breaks(SimBug::erase_ends_inside_stripe,
-                         [] { return trimmed_bytes(cluster::mirror_tag(1) + "-0", size) == limits::object_size; });
-}
-
 // A read finds every copy damaged, and one replica is removed before it has repaired its copy.
 TEST(Removals, DoNotWaitForTheRepairOfAFormerReplica) {
   expect_only_bug_breaks(SimBug::keep_former_damage, [] {

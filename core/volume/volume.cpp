@@ -231,15 +231,7 @@ void Volume::put_row(std::uint64_t io, IoRequest&& request) {
   admit(context_.ops.insert(std::move(op)));
 }
 
-// With erasure coding, a trim that ends inside a stripe fails if that has lost blocks. A mirror's staging VDI cannot
-// grow, so no write beyond its end can be in flight, and a trim of its end may cover the rest of the object.
-static void extend_last_trim(const cluster::Vdi& vdi, IoRequest& trim) {
-  if (!cluster::is_staging(vdi) || trim.offset + trim.length != vdi.size || SD_BUG(erase_ends_inside_stripe)) return;
-  trim.length = vdi.objects() * limits::object_size - trim.offset;
-}
-
 void Volume::split(std::uint64_t io, IoRequest&& request) {
-  if (request.is_trim()) extend_last_trim(*context_.state.find(context_.vid), request);
   const bool writes = request.kind == IoRequest::Kind::write || request.keep_allocated;
   Slice data, zeros_to_write;
   if (request.keep_allocated) {
