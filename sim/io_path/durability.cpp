@@ -324,7 +324,8 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   const Oid oid = Oid::data(vdi.vid, object);
   const ObjectMap::Object entry = ObjectMap::entries_of(request.payload, vdi.vid).front();
   Object& known = objects_[oid];
-  if (vdi.parent == 0 && entry.owner == vdi.vid) known.named_at = request.version;
+  known.is_named = entry.owner == vdi.vid;
+  if (vdi.parent == 0 && known.is_named) known.named_at = request.version;
   if (entry == ObjectMap::Object{} || entry == ObjectMap::tombstone_of(vdi.vid))
     for (const Write& write : volatile_)
       if (write.oid == oid && !is_superseded(write)) write.change->removal = &change;
@@ -421,7 +422,11 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
     const cluster::Vdi& vdi = *state.find(move->disk.vid);
     if (!moves_.emplace(state.find(vdi.successor)->created_index, move->from, move->to).second) return;  // a retry
     expect_durable(state, "MoveOn", [&](const Write& write) {
-      return is_within(write, vdi.successor, move->from, move->to) || is_within(write, vdi.vid, move->to, move->from);
+      // Nothing reads it, and the entry that names it later relies on a new copy.
+      const bool is_interrupted_copy = write.oid.is_data() && !write.of_guest && !object_of(write).is_named &&
+                                       write.generation < state.generation(write.oid.vid());
+      return !is_interrupted_copy &&
+             (is_within(write, vdi.successor, move->from, move->to) || is_within(write, vdi.vid, move->to, move->from));
     });
   } else if (const auto* handover = command.get_if<cluster::HandOver>()) {
     expect_durable(state, "HandOver", [&](const Write& write) {

@@ -79,6 +79,7 @@ class DurabilityChecker final : public Observer {
     Blocks held;                    // those that certainly hold data
     std::optional<Blocks> covered;  // by its index entries
     Pieces missing = ~Pieces{0};    // by the last one
+    bool is_named = false;          // likewise
     std::map<Version, Rows> rows;
     Version newest;
     Version named_at;  // of the last index entry that names it, if the VDI has no parent
