@@ -4,6 +4,7 @@
 #include <bit>
 #include <functional>
 #include <optional>
+#include <span>
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
@@ -210,14 +211,19 @@ bool lacking_outside(const Question& q, Version winner) {
   });
 }
 
+// The periods in which this version or a later one can have been written.
+std::span<const Period> periods_since(const Question& q, Version version) {
+  std::span<const Period> periods = q.periods;
+  while (periods.size() > 1 && periods[1].log_index <= version.log_index()) periods = periods.subspan(1);
+  return periods;
+}
+
 // Whether everybody has answered who may hold anything of the object, from this version on.
 bool all_heard(const Question& q, Version since = {}) {
   const auto heard = [&](NodeId m) { return std::ranges::find(q.answers, m, &Answer::from) != q.answers.end(); };
-  for (std::size_t i = 0; i < q.periods.size(); ++i) {
-    const bool is_earlier = i + 1 < q.periods.size() && q.periods[i + 1].log_index <= since.log_index();
-    if (!is_earlier && !over_before_the_disk(q, i) && !std::ranges::all_of(q.periods[i].acting, heard)) return false;
-  }
-  return true;
+  return std::ranges::all_of(periods_since(q, since), [&](const Period& period) {
+    return over_before_the_disk(q, period) || std::ranges::all_of(period.acting, heard);
+  });
 }
 
 // Likewise, apart from the nodes that an operator has declared lost.
@@ -255,17 +261,20 @@ bool may_be_partly_collected(const Question& q) {
              });
 }
 
-// Versions above the winner can never be completed, although no member has lost anything durable. So a peering has
-// dropped them, and none was acknowledged. Pulls and exclusions lose nothing, because they take only strips that can be
-// spared. The exception is the repair of a damaged strip, which keeps its version.
+// Versions above the winner can never be completed, although no member has lost anything durable since the winner. So a
+// peering has dropped them, and none was acknowledged. Pulls and exclusions lose nothing, because they take only strips
+// that can be spared. The exception is the repair of a damaged strip, which keeps its version.
 bool newer_were_dropped(const Question& q, Version winner) {
+  const std::span<const Period> periods = periods_since(q, winner);
+  const bool is_in_history = !periods.empty() && periods.front().log_index <= winner.log_index();
   const auto is_intact = [&](const Answer& answer) {
+    const bool is_blind = is_in_history ? answer.is_blind(periods.front()) : answer.blind_through != 0;
     const bool is_marker = answer.version.sequence == 0 && !answer.interrupted;
-    return answer.blind_through == 0 && !answer.ruined && (is_whole(answer) || is_marker || answer.version <= winner);
+    return !is_blind && !answer.ruined && (is_whole(answer) || is_marker || answer.version <= winner);
   };
   const auto has_losses = [](const Period& period) { return period.forced || !period.given_up.empty(); };
   return (winner != Version{} || has_later_first_write(q) || may_be_partly_collected(q)) && all_heard(q, winner) &&
-         std::ranges::all_of(q.answers, is_intact) && std::ranges::none_of(q.periods, has_losses) &&
+         std::ranges::all_of(q.answers, is_intact) && std::ranges::none_of(periods, has_losses) &&
          !SD_BUG(await_dropped_commit);
 }
 

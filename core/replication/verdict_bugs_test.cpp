@@ -22,6 +22,21 @@ TEST(AnInterruptedCommit, IsUndoneUnlessAReplicaHasLostState) {
   EXPECT_EQ(judge(question).outcome, Verdict::Outcome::no_whole_copy);
 }
 
+TEST(AnInterruptedCommit, IsUndoneAfterALossThatPrecedesTheKeptVersion) {
+  const Version kept{Version::generation_of(10, 0), 7}, dropped{kept.generation, 8};
+  Question question;
+  question.redundancy = {2, 1};
+  question.acting = question.places = {1, 2, 3};
+  question.periods = {{5, {1, 2, 4}, {4}, {}}, {10, {1, 2, 3}, {1}, {}}, {20, {2, 3}, {}, {}}, {30, {1, 2, 3}, {}, {}}};
+  question.answers = {{1, dropped, false, 1}, {2, kept, false, 2}, {3, kept, false, 3}, {4, {}}};
+  question.answers[3].blind_through = 5;
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::decided);
+  question.answers.pop_back();
+  question.periods[0].given_up = {4};
+  question.declared_at = 10;
+  EXPECT_EQ(judge(question).outcome, Verdict::Outcome::decided);
+}
+
 TEST(AnInterruptedCommit, WaitsOnlyForReplicasThatMayHaveIt) {
   const Version kept{Version::generation_of(10, 0), 7}, dropped{kept.generation, 8};
   const auto outcome_with_absent_node_in = [&](std::uint64_t log_index) {
