@@ -32,6 +32,28 @@ TEST(VdiEnd, WritesAndTrimsReplaceALostLastBlock) {
     });
 }
 
+// The VDI has one block, whose row is lost. Every strip must get new contents, also the one beyond the end.
+TEST(VdiEnd, WritesAndTrimsReplaceALostLastStripe) {
+  for (const auto kind : {IoRequest::Kind::write, IoRequest::Kind::zero})
+    expect_only_bug_breaks(SimBug::erase_ends_inside_stripe, [&] {
+      SparseDisk disk(trim_level, {}, Redundancy{2, 1}.policy());
+      disk.relabel("a", block);
+      std::set<std::uint8_t> replaced;
+      std::uint8_t queries = 0;
+      bool is_lost = false;
+      disk.before_reply = [&](const Request& request, peer::ObjectReply& reply) {
+        if (!is_lost || !request.oid.is_data()) return true;
+        if (request.op == Request::Op::query) reply.strip = queries++ % 3 + 1;  // the replicas are asked in order
+        if (request.op == Request::Op::read) reply.status = Status::damaged;
+        if (is_change(request) && request.length >= block && !request.delta) replaced.insert(request.strip);
+        return true;
+      };
+      disk.write(0);
+      is_lost = true;
+      return disk.ask(kind, 0, block) == Status::ok && replaced.size() == 3;
+    });
+}
+
 TEST(VdiEnd, AWriteThatEndsEarlierIsNotPadded) {
   SparseDisk disk(trim_level);
   lose_last_block(disk);

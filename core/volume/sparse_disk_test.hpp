@@ -14,12 +14,14 @@ namespace sd::sparse_disk_test {
 
 class SparseDisk {
  public:
-  explicit SparseDisk(Level level = first_level, const replication::Limits& bounds = {}) : limits_(bounds) {
+  explicit SparseDisk(Level level = first_level, const replication::Limits& bounds = {}, std::uint8_t policy = 0)
+      : limits_(bounds) {
     apply(cluster::Format{1, 3, true, 0});
     state_.level = level;
     cluster::CreateVdi create;
     create.name = "a";
     create.size = limits::max_vdi_size;
+    create.policy = policy;
     apply(create);
     vid_ = state_.find("a")->vid;
     apply(cluster::TakeOwnership{vid_, self, 1, 0});
