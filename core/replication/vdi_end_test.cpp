@@ -54,6 +54,16 @@ TEST(VdiEnd, WritesAndTrimsReplaceALostLastStripe) {
     });
 }
 
+TEST(VdiEnd, AWriteReplacesTheLostLastBlockOfAnAncestor) {
+  SparseDisk disk(own_blocks_level);
+  disk.relabel("a", block + tail);
+  disk.snapshot("s");
+  disk.follow_snapshot();
+  disk.is_parent_damaged = true;
+  EXPECT_EQ(disk.ask(IoRequest::Kind::write, block, tail - limits::sector_size), Status::damaged);
+  EXPECT_EQ(disk.ask(IoRequest::Kind::write, block, tail), Status::ok);
+}
+
 TEST(VdiEnd, AWriteThatEndsEarlierIsNotPadded) {
   SparseDisk disk(trim_level);
   lose_last_block(disk);

@@ -4,6 +4,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/replication/notes.hpp"
+#include "core/replication/vdi_end.hpp"
 
 namespace sd::volume_detail {
 
@@ -72,11 +73,17 @@ void PartialWrites::read_edges(Key key) {
 
 void PartialWrites::on_edge(const Op::Cause& cause, Status status, const Payload& block, bool is_own) {
   const auto at = writes_.find({cause.entry, cause.io});
-  if (status != Status::ok) at->second.status = status;
-  at->second.edges[cause.part] = joined(block, context_.pool);
-  const std::uint32_t number = (cause.part == 0 ? at->second.begin : at->second.end - block_size) / block_size;
-  at->second.cut.set(number);
-  at->second.inherited[number] = !is_own;
+  const Op& op = *context_.ops.find(cause.io);
+  const bool ends_vdi = cause.part == 1 && op.offset + op.length >= replication::bytes_in_vdi(context_, cause.entry);
+  if (status == Status::damaged && ends_vdi) {
+    at->second.edges[1] = context_.pool.zeros(block_size);  // the write replaces all that was lost
+  } else {
+    if (status != Status::ok) at->second.status = status;
+    at->second.edges[cause.part] = joined(block, context_.pool);
+    const std::uint32_t number = (cause.part == 0 ? at->second.begin : at->second.end - block_size) / block_size;
+    at->second.cut.set(number);
+    at->second.inherited[number] = !is_own;
+  }
   if (--at->second.reads > 0) return;
   const Write write = std::move(at->second);
   writes_.erase(at);
@@ -117,7 +124,8 @@ void PartialWrites::keep_marks(Op& op, const Write& write, const Slice& data) co
   const cluster::Vdi& entry = *context_.state.find(context_.vid);
   if (index_.entry(index).doubted || cluster::inherited_doubt(context_.state, entry, index) == cluster::Doubt::older)
     marks.older = write.inherited;
-  if (context_.code) marks.pinned |= blocks_of_zeros(write.begin, data) & write.cut;
+  const Blocks widened = write.edges[1].empty() ? write.cut : write.cut | blocks_touched(write.end - 1, 1);
+  if (context_.code) marks.pinned |= blocks_of_zeros(write.begin, data) & widened;
 }
 
 }  // namespace sd::volume_detail
