@@ -13,7 +13,7 @@ Election::Action Election::enter(State state, Time until, Action action) {
 
 Election::Action Election::next(Time now) {
   SD_ASSERT(state_ != State::locking && state_ != State::opening, "the previous action has finished");
-  const bool due = now >= until_, wanted = goal_ == Goal::hold;
+  const bool due = now >= until_, wanted = is_wanted();
   if (state_ == State::idle) {
     lost_ = false;
     return wanted && due ? enter(State::locking, never, Action::lock) : Action::wait;
@@ -35,7 +35,7 @@ Election::Action Election::next(Time now) {
 }
 
 Time Election::deadline() const {
-  const bool at_goal = state_ == (goal_ == Goal::hold ? State::serving : State::idle);
+  const bool at_goal = state_ == (is_wanted() ? State::serving : State::idle);
   return at_goal ? never : until_;
 }
 

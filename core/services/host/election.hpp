@@ -40,6 +40,7 @@ class Election {
   Time deadline() const;
 
   void set_goal(Goal goal) { goal_ = goal; }
+  void set_saving(bool saving) { saving_ = saving; }  // a handover would fail the save, so it waits
   void on_locked(Time now, bool locked);
   void on_opened(Time now, bool opened);
   void on_lost() { lost_ = true; }  // of the lock, or of any other VDI of the catalog
@@ -51,12 +52,13 @@ class Election {
  private:
   enum class State : std::uint8_t { idle, locking, fencing, opening, failed, serving, draining };
   Action enter(State state, Time until, Action action = Action::wait);
+  bool is_wanted() const { return goal_ == Goal::hold || saving_; }
 
   State state_ = State::idle;
   Goal goal_ = Goal::stop;
   Time until_ = 0;  // when the state ends; while serving, when a drain may begin
   std::uint32_t in_flight_ = 0;
-  bool lost_ = false;
+  bool lost_ = false, saving_ = false;
 };
 
 }  // namespace sd::services

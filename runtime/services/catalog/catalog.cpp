@@ -266,6 +266,8 @@ bool Catalog::resume(std::uint64_t token) {
 
 bool Catalog::release(std::uint64_t token) { return token != 0 && impl_->hold.compare_exchange_strong(token, 0); }
 
+bool Catalog::is_held() const { return impl_->hold != 0; }
+
 std::uint64_t Catalog::operations() const { return impl_->operations; }
 
 bool Catalog::lost() const { return impl_->lost; }

@@ -73,6 +73,7 @@ class Catalog {
   void pause(std::uint64_t token, Done done);
   bool resume(std::uint64_t token);   // false if that pause is not in force
   bool release(std::uint64_t token);  // false if the hold was broken; confirm() afterwards rules out a takeover
+  bool is_held() const;               // from a pause's `done` until the hold is released or broken
   std::uint64_t operations() const;   // pieces of work so far
 
  private:

@@ -33,6 +33,7 @@ void Candidate::run(Fiber& fiber) {
   while (wanted_ || device_) {
     if (env_.stopping()) set_goal(Election::Goal::stop);
     if (lost()) election_.on_lost();
+    election_.set_saving(catalog_ && catalog_->is_held());
     const Time now = env_.now();
     switch (election_.next(now)) {
       case Election::Action::wait: env_.sleep(fiber, std::min(watch_interval, election_.deadline() - now)); break;
