@@ -73,9 +73,12 @@ void NfsWorkload::step(Fiber& fiber) {
   File& file = files_.at(name.file);
   const std::uint64_t choice = sim_.below(name.busy ? 85 : 100);
   if (rarely_flushes_ && choice < 55 && !sim_.one_in(10)) return write(fiber, file, new_write(), false);
-  if (choice < 30) return write(fiber, file, new_write(), sim_.one_in(3));
-  if (choice < 37)
-    return sim_.in_parallel(fiber, 3, [&](Fiber& own, std::size_t) { write(own, file, new_write(), sim_.one_in(5)); });
+  const auto write_on = [&](Fiber& own, std::uint64_t stable_one_in) {
+    const bool stable = sim_.one_in(stable_one_in);
+    write(own, file, new_write(), stable);
+  };
+  if (choice < 30) return write_on(fiber, 3);
+  if (choice < 37) return sim_.in_parallel(fiber, 3, [&](Fiber& own, std::size_t) { write_on(own, 5); });
   if (choice < 47) return commit(fiber, file);
   if (choice < 55) return truncate(fiber, file, sim_.below(edges.size()));
   if (choice < 76) {

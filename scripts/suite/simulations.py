@@ -94,5 +94,7 @@ def all_steps() -> Iterator[Step]:
     yield same_traces("sim search, same traces", "search", "--seeds 1..100")
     for name in "protection disasters io-path store cluster-log replicas incidents streams verdicts".split():
         yield same_traces(f"sim search, same traces, {name}", "search", f"--{name} --seeds 1..10")
+    for name, words, _ in FEATURES:
+        yield same_traces(f"sim search, same traces, {name}", "search", f"{words} --seeds 1..10")
     yield same_traces("arm64 same traces", "arm64", "--seeds 1..40", "emulated")
     yield same_traces("arm64 same traces, two clusters", "arm64", "--protection --seeds 1..5", "emulated")

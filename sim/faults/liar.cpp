@@ -193,7 +193,8 @@ void Liar::change_payload(peer::Message& message) {
           Slice bytes = pool_.allocate(old.size());
           std::memcpy(bytes.mutable_data(), old.data(), old.size());
           const std::size_t from = choose(bytes.size()), most = bytes.size() - from;
-          std::memset(bytes.mutable_data() + from, static_cast<int>(choose(256)), 1 + choose(most));
+          const auto filler = static_cast<int>(choose(256));
+          std::memset(bytes.mutable_data() + from, filler, 1 + choose(most));
           if (choose(8) == 0) bytes.shrink(1 + choose(bytes.size()));
           m.payload.clear();
           m.payload.push_back(std::move(bytes));
@@ -257,7 +258,8 @@ peer::Message Liar::invent(Time now) {
   const cluster::State& state = node_.state();
   const cluster::Member* victim = any_member();
   if (!victim) return peer::LeaseGrant{};
-  const Incarnation other = incarnation_of(starts_of(victim->incarnation) + choose(3), choose(UINT32_MAX));
+  const std::uint64_t starts = starts_of(victim->incarnation) + choose(3);
+  const Incarnation other = incarnation_of(starts, choose(UINT32_MAX));
   switch (choose(5)) {
     case 0: {  // "I am that one, and have just started"
       peer::JoinRequest join;
