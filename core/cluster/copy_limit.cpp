@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/cluster/degradation.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/min_copies.hpp"
 
@@ -27,14 +28,18 @@ std::size_t most_replicas(const State& state, const Pool& pool, std::uint8_t pol
   return pool.copy_limit == 0 || policy != 0 ? domains : std::max(domains, copies_asked_for(state, pool));
 }
 
-void limit_copies_to_domains(State& state, Pool& pool) {
-  const std::size_t domains = storage_domains(state, pool.id);
+static void set_copy_limit(const State& state, Pool& pool, std::size_t domains) {
   pool.copy_limit = domains < copies_asked_for(state, pool) ? static_cast<std::uint8_t>(domains) : 0;
 }
 
+void limit_copies_to_domains(State& state, Pool& pool) { set_copy_limit(state, pool, storage_domains(state, pool.id)); }
+
 void raise_copy_limits(State& state) {
-  for (auto& [id, pool] : state.pools)
-    if (pool.copy_limit != 0 && storage_domains(state, id) > pool.copy_limit) limit_copies_to_domains(state, pool);
+  for (auto& [id, pool] : state.pools) {
+    if (pool.copy_limit == 0) continue;
+    if (const std::size_t domains = usable_zones(state, pool); domains > pool.copy_limit)
+      set_copy_limit(state, pool, domains);
+  }
 }
 
 }  // namespace sd::cluster

@@ -84,6 +84,20 @@ TEST_F(Operations, CopiesAndTheirMinimumRiseAsNodesReturn) {
   expect_refused(Drain{3, true}, Status::not_enough_nodes);
 }
 
+TEST_F(Operations, TheMinimumDoesNotRiseForANodeThatIsDown) {
+  for (NodeId id = 2; id <= 4; ++id) run(Drain{id, true});
+  run(AlterDefault{2, 0, true});
+  run(SetMinCopies{{}, 2});
+  create("c", 1);
+  run(Remove{2, 1});
+  run(Drain{2, false});
+  EXPECT_EQ(min_replicas(state, vdi("c")), 1);
+  run(Remove{3, 1});
+  EXPECT_EQ(min_replicas(state, vdi("c")), 1);
+  run(Join{next_process(*state.member(2)), 1});
+  EXPECT_EQ(min_replicas(state, vdi("c")), 2);
+}
+
 TEST_F(Operations, TheLastNodeKeepsItsShareWithoutADrive) {
   for (NodeId id = 1; id <= 3; ++id) EXPECT_EQ(run(ReportDrives{id, 1, true}), Status::ok);
   expect_refused(ReportDrives{4, 1, true}, Status::not_enough_nodes);
