@@ -28,18 +28,16 @@ std::size_t most_replicas(const State& state, const Pool& pool, std::uint8_t pol
   return pool.copy_limit == 0 || policy != 0 ? domains : std::max(domains, copies_asked_for(state, pool));
 }
 
-static void set_copy_limit(const State& state, Pool& pool, std::size_t domains) {
+void limit_copies_to_domains(State& state, Pool& pool) {
+  std::size_t domains = storage_domains(state, pool.id);
+  if (pool.copy_limit != 0)
+    domains = std::min(domains, std::max<std::size_t>(pool.copy_limit, usable_zones(state, pool)));
   pool.copy_limit = domains < copies_asked_for(state, pool) ? static_cast<std::uint8_t>(domains) : 0;
 }
 
-void limit_copies_to_domains(State& state, Pool& pool) { set_copy_limit(state, pool, storage_domains(state, pool.id)); }
-
 void raise_copy_limits(State& state) {
-  for (auto& [id, pool] : state.pools) {
-    if (pool.copy_limit == 0) continue;
-    if (const std::size_t domains = usable_zones(state, pool); domains > pool.copy_limit)
-      set_copy_limit(state, pool, domains);
-  }
+  for (auto& [id, pool] : state.pools)
+    if (pool.copy_limit != 0 && usable_zones(state, pool) > pool.copy_limit) limit_copies_to_domains(state, pool);
 }
 
 }  // namespace sd::cluster

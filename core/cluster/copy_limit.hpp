@@ -13,7 +13,8 @@ Redundancy expected_redundancy(const Pool& pool, Redundancy requested);
 Redundancy expected_redundancy(const State& state, PoolId pool, Redundancy requested);
 // The most copies, or with a policy the most strips, that a new VDI of the pool may ask for.
 std::size_t most_replicas(const State& state, const Pool& pool, std::uint8_t policy);
-// Sets the limit to the pool's failure domains, or removes it if those are enough for all its copies.
+// Sets the limit to the pool's failure domains, or removes it if those are enough for all its copies. Only domains
+// with a node that is up raise a limit.
 void limit_copies_to_domains(State& state, Pool& pool);
 // After the members have changed.
 void raise_copy_limits(State& state);

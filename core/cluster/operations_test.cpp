@@ -94,6 +94,8 @@ TEST_F(Operations, TheMinimumDoesNotRiseForANodeThatIsDown) {
   EXPECT_EQ(min_replicas(state, vdi("c")), 1);
   run(Remove{3, 1});
   EXPECT_EQ(min_replicas(state, vdi("c")), 1);
+  EXPECT_EQ(run(AlterDefault{2, 0, true}), Status::ok);
+  EXPECT_EQ(min_replicas(state, vdi("c")), 1);
   run(Join{next_process(*state.member(2)), 1});
   EXPECT_EQ(min_replicas(state, vdi("c")), 2);
 }
