@@ -56,16 +56,30 @@ void CopyChecker::on_committed(const cluster::CommandBody& command) {
 // A refused entry may still take effect. Below ranges_level, recovery visits only the objects that the owner has named.
 void CopyChecker::on_replied(const Host&, const Arrival& arrival, const peer::ObjectReply& reply) {
   const peer::ObjectRequest& request = arrival.request;
-  if (request.op != ObjectOp::write || cluster_.state().level >= ranges_level) return;
+  if (request.op != ObjectOp::write) return;
   const bool is_entry = !request.oid.is_data() && request.length == limits::index_entry_size;
   const Oid oid = is_entry ? Oid::data(request.vid, request.offset / limits::index_entry_size) : request.oid;
+  if (is_entry && reply.status == Status::ok) entered_in_[oid] = std::max(entered_in_[oid], request.generation);
+  if (cluster_.state().level >= ranges_level) return;
   if (is_entry && reply.status == Status::no_space) refused_.insert(oid);
   if (!is_entry && reply.status == Status::ok) refused_.erase(oid);
 }
 
+// The scan may have passed it before it got its entry. The write will replace the empty leftovers of earlier attempts.
+bool CopyChecker::awaits_first_write(Oid oid) {
+  const auto is_empty = [&](NodeId id) {
+    const peer::ObjectReply reply = ask(id, ObjectOp::query, oid, 0, 0);
+    return reply.version == Version{} || reply.digest == peer::ObjectReply::digest_of_zeros;
+  };
+  const auto entered = entered_in_.find(oid);
+  return entered != entered_in_.end() && entered->second >= period_ &&
+         std::ranges::all_of(cluster_.acting(oid), is_empty);
+}
+
 void CopyChecker::step() {
   if (!std::exchange(marked_, false) || cluster_.state().epochs.size() > 1) return;
-  for (const Oid oid : named_objects()) compare_versions(oid, false);
+  for (const Oid oid : named_objects())
+    if (!awaits_first_write(oid)) compare_versions(oid, false);
   for (const auto& [vid, vdi] : cluster_.state().vdis)
     for (const std::uint32_t object : context_.plan.objects)
       if (context_.plan.whole_trims && !vdi.deleting && vdi.owner != 0) check_trimmed(Oid::data(vid, object));

@@ -33,6 +33,7 @@ class CopyChecker final : public Observer {
   peer::ObjectReply ask(NodeId member, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length,
                         std::size_t strip = 0);
   std::vector<NodeId> compare_versions(Oid oid, bool at_rest);
+  bool awaits_first_write(Oid oid);
   void check_trimmed(Oid oid);
   void check_misplaced(Oid oid, NodeId holder);
   void compare_data(Oid oid, Redundancy redundancy, const std::vector<NodeId>& members, std::uint32_t offset,
@@ -44,6 +45,7 @@ class CopyChecker final : public Observer {
   Cluster& cluster_;
   std::set<Oid> refused_;                    // objects whose first write has failed at the index entry
   std::map<Oid, std::uint64_t> written_in_;  // the generation of the last write of a guest
+  std::map<Oid, std::uint64_t> entered_in_;  // the generation of the last write of its index entry
   std::vector<Oid> unchecked_;               // whose first write in that generation has just been sent
   bool has_lost_power_ = false;
   bool marked_ = false;
