@@ -400,6 +400,9 @@ void World::on_phase() {
   if (now >= phase_limit_ && phase_ == Phase::drain && loses_only_copies(config)) return enter(Phase::over, 0);
   // Guests wait for data that nobody has declared lost, and the operator must be told so.
   if (work_excused && phase_ == Phase::drain && !all_idle && reports_waiting(*this)) return enter(Phase::over, 0);
+  // Likewise if a liar has destroyed copies. The operator's remedy must work while those requests wait.
+  if (evil && phase_ == Phase::drain && now >= phase_limit_ && some_node_reports_waiting(*this))
+    return enter(Phase::restore, read_back_limit);
   const bool drained = phase_ == Phase::drain && work_excused && all_idle;
   if (now >= phase_limit_ && !drained && !late[static_cast<std::size_t>(phase_)].empty()) {
     std::string what(late[static_cast<std::size_t>(phase_)]);

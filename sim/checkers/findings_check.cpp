@@ -60,6 +60,17 @@ std::string check_redundancy_findings(const World& world, const cluster::State& 
   return reported || (!lacks_zones && !lacks_nodes) ? "" : "copies are missing, and the check does not say so";
 }
 
+bool is_serving(const NodeMachine& machine) {
+  return machine.running() && machine.node()->status(machine.local_time()).serving;
+}
+
+bool has_wait_finding(const NodeMachine& machine) {
+  const NodeStatus status = machine.node()->status(machine.local_time());
+  return std::ranges::any_of(
+      client::check_cluster(machine.node()->state(), status).findings,
+      [](const client::Finding& each) { return each.code == "DATA_UNAVAILABLE" || each.code == "BELOW_MIN_COPIES"; });
+}
+
 }  // namespace
 
 std::string check_findings(const World& world) {
@@ -76,15 +87,13 @@ std::string check_findings(const World& world) {
 }
 
 bool reports_waiting(const World& world) {
-  return std::ranges::all_of(world.nodes, [](const auto& machine) {
-    if (!machine->running()) return true;
-    const NodeStatus status = machine->node()->status(machine->local_time());
-    return !status.serving || std::ranges::any_of(client::check_cluster(machine->node()->state(), status).findings,
-                                                  [](const client::Finding& each) {
-                                                    return each.code == "DATA_UNAVAILABLE" ||
-                                                           each.code == "BELOW_MIN_COPIES";
-                                                  });
-  });
+  return std::ranges::all_of(world.nodes,
+                             [](const auto& machine) { return !is_serving(*machine) || has_wait_finding(*machine); });
+}
+
+bool some_node_reports_waiting(const World& world) {
+  return std::ranges::any_of(world.nodes,
+                             [](const auto& machine) { return is_serving(*machine) && has_wait_finding(*machine); });
 }
 
 }  // namespace sd::sim

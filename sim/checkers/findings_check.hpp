@@ -14,5 +14,7 @@ std::string check_findings(const World& world);
 
 // Whether the check at every serving node reports an error that makes requests wait.
 bool reports_waiting(const World& world);
+// If the log does not show the cause, only the VDI's owner can report it.
+bool some_node_reports_waiting(const World& world);
 
 }  // namespace sd::sim

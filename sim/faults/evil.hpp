@@ -9,7 +9,8 @@
 // - No honest node breaks an assertion or an invariant, no queue outgrows its bound, and no node with a lease gives up.
 // - Nobody is put out of the cluster by the liar's word, the cluster log stays one, and at most one node serves a disk.
 //   But a liar that leads can evict nodes, and one that has announced its departure can serve on.
-// - Afterwards everything serves again, answers every request and becomes redundant.
+// - Afterwards everything serves again, answers every request and becomes redundant. If the liar has destroyed too many
+//   copies of an object, the cluster reports that, and its requests wait until the VDI is deleted.
 // - What is written to disks that are made from then on is kept as ever. The old ones may have been changed, and nobody
 //   notices. So an operator makes each disk anew, deletes the old one, and what guests read counts again.
 //
