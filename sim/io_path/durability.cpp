@@ -209,7 +209,9 @@ void DurabilityChecker::note_coverage(const cluster::State& state, const peer::O
   const bool is_outdated = request.generation != state_.generation(request.vid);  // so it may never be stored
   object.held = (object.held & ~touched) | (is_outdated ? Blocks{} : data);
   change.touches |= touched;
-  if (request.origin != Origin{}) object.by_guests |= data;
+  if (request.origin == Origin{}) return;
+  object.by_guests |= data;
+  object.may_lack_entry = false;
 }
 
 // A member holds a prefix of an object's writes, so a reply covers the earlier ones too.
@@ -234,7 +236,9 @@ bool DurabilityChecker::note_synced(const Write& write, bool synced) {
 
 // The write may be lost.
 void DurabilityChecker::doubt(const Write& write) {
-  object_of(write).held &= write.oid.is_data() ? ~write.change->touches : Blocks{};
+  Object& object = object_of(write);
+  object.held &= write.oid.is_data() ? ~write.change->touches : Blocks{};
+  if (!write.oid.is_data()) object.may_lack_entry = true;
 }
 
 void DurabilityChecker::on_write_reply(NodeId member, const peer::ObjectRequest& request, Status status) {
@@ -325,6 +329,7 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   const ObjectMap::Object entry = ObjectMap::entries_of(request.payload, vdi.vid).front();
   Object& known = objects_[oid];
   known.is_named = entry.owner == vdi.vid;
+  known.may_lack_entry = false;
   if (vdi.parent == 0 && known.is_named) known.named_at = request.version;
   if (entry == ObjectMap::Object{} || entry == ObjectMap::tombstone_of(vdi.vid))
     for (const Write& write : volatile_)
@@ -378,6 +383,7 @@ Blocks DurabilityChecker::in_parity_only(Oid oid, Redundancy redundancy) {
 void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, std::uint32_t object,
                                        const Blocks& freed, const char* step) {
   const Object& source = objects_[Oid::data(hidden, object)];
+  if (source.may_lack_entry) return;  // what it holds may be an interrupted copy, which no child reads
   const bool has_own_blocks =
       source.covered && state.level >= (state.find(hidden)->policy != 0 ? coded_blocks_level : own_blocks_level);
   // Parities do not show whether a write has left only zeros.

@@ -80,6 +80,7 @@ class DurabilityChecker final : public Observer {
     std::optional<Blocks> covered;  // by its index entries
     Pieces missing = ~Pieces{0};    // by the last one
     bool is_named = false;          // likewise
+    bool may_lack_entry = false;    // the last one may be lost, and no guest has written since
     std::map<Version, Rows> rows;
     Version newest;
     Version named_at;  // of the last index entry that names it, if the VDI has no parent
