@@ -72,11 +72,14 @@ void parity(Stage& s) {
   s.falsify(victim, index, 1 + s.below(15));
   s.restore();
   const Epoch epoch = s.state(owner).epoch();
-  if (s.plan.coded && !s.one_in(4)) s.narrow_links(victim, 50);
+  const bool is_narrow = s.plan.coded && !s.one_in(4), narrows_leader = is_narrow && s.leader() == victim;
+  if (is_narrow) s.narrow_links(victim, 50);
   const Scenario::DiskCheck found = s.check_disk(0, owner);
-  s.expect(found.done && found.unchecked == 0, "a check does not end");
+  // Queued replies delay leases on such a link, so a leader behind it can remove the node that checks.
+  const bool is_interrupted = narrows_leader && !found.done && s.state(victim).epoch() != epoch;
+  s.expect(is_interrupted || (found.done && found.unchecked == 0), "a check does not end");
   s.restore();
-  if (s.state(owner).epoch() != epoch) s.check_disk(0, owner);  // the narrow link has taken the node out meanwhile
+  if (s.state(owner).epoch() != epoch) s.check_disk(0, owner);  // the narrow link has taken a node out meanwhile
   s.expect(s.check_disk(0, owner).misfits == 0, "a check leaves a block that differs", Violation::Class::safety);
 }
 
