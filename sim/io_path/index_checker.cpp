@@ -78,6 +78,7 @@ void IndexChecker::check_data(const Host& from, const Packet& packet, const peer
 
 void IndexChecker::check_change(const Packet& packet, const peer::ObjectRequest& request) {
   Object& object = objects_[request.oid];
+  if (request.op == ObjectOp::write && request.origin == Origin{} && request.length > 0) object.was_copied = true;
   if (request.version == object.newest && !object.unanswered.empty()) object.unanswered.insert(packet.to);
   if (request.version <= object.newest) return;
   if (!object.was_named && !object.unanswered.empty() && object.newest.log_index() < request.generation &&
@@ -102,9 +103,9 @@ void IndexChecker::check_entry(const Host& from, const Packet& packet, const pee
   if (std::exchange(object.entry_failed_in, 0) == request.generation) {
     if (vdi.frozen == 0 && !from.gateway->has_trimmed())
       context_.fail("an entry is retried while its node reports no cleanup: " + describe(packet));
-    // A trim that only waits for the entry of a write lends it the reserve too.
-    const bool clears_pieces =
-        request.trims && entry.missing != ~Pieces{0} && !context_.plan.trims && !context_.plan.hides_entries();
+    // A trim that only waits for the entry of a write or a copy lends it the reserve too.
+    const bool clears_pieces = request.trims && entry.missing != ~Pieces{0} && !object.was_copied &&
+                               !context_.plan.trims && !context_.plan.hides_entries();
     // A retry that has waited for peering may have begun before the seal or the deletion.
     const bool is_late = vdi.sealed && index_reply_input_ != context_.input;
     if (is_late && !object.is_stored && entry.missing != 0 && (vdi.hidden || clears_pieces))

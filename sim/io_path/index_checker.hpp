@@ -19,6 +19,7 @@ class IndexChecker final : public Observer {
  private:
   struct Object {
     bool was_named = false;             // by an entry that was sent
+    bool was_copied = false;            // it has been sent data of an ancestor
     bool is_stored = false;             // some replica has taken an entry
     std::uint64_t filled_in = 0;        // the generation of its last change, if that stored a guest's data
     std::uint64_t entry_failed_in = 0;  // a generation; 0: it was retried since
