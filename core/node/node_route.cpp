@@ -132,6 +132,7 @@ void Node::Impl::send_to_own_replica(peer::ObjectRequest&& request) {
 
 void Node::Impl::on_replica_request(NodeId from, peer::ObjectRequest&& request) {
   SD_LOG_MESSAGE(from, identity.id(), request);
+  if (request.op == peer::ObjectRequest::Op::remove && from != identity.id()) return;  // each node purges by itself
   if (phase >= Phase::running) replica->on_request(now_, from, std::move(request), serves_owners(), replica_fx);
 }
 
