@@ -435,6 +435,7 @@
   X(repeated_copy_reuses_version, "a copy that begins again gives its writes the versions of the first attempt")      \
   X(failed_drop_leaves_object, "an object stays stored if the entry that drops it fails, but takes effect")           \
   X(late_entry_undoes_trim, "a deleted snapshot retries an entry after its children have dropped their tombstones")   \
+  X(deleted_object_widens, "a deleted snapshot turns an empty object into a tombstone while its reclaim drops it")    \
   X(retried_entry_is_done, "an index entry whose retry is in flight does not count as pending cleanup")               \
   X(lease_after_stop, "a node that has decided to stop still takes a lease")                                          \
   X(scan_retries_at_once, "the recovery scan retries an unusable index page without a pause")                         \

@@ -150,6 +150,11 @@ Removals::Outcome Removals::next_stage(std::uint32_t index, Attempt& attempt) {
   if (!index_.has_own(index) || index_.entry(index).doubted) return Outcome::keep;
   if (const replication::Object* known = objects_.find(Oid::data(context_.vid, index)); known && known->note)
     return Outcome::keep;
+  // A tombstone would cover more than the deleted snapshot's BlockPass has seen. The ancestors would drop their
+  // tombstones for it, and that pass could then drop this one.
+  if (index_.entry(index).missing != 0 && context_.state.hidden().contains(context_.vid) &&
+      !SD_BUG(deleted_object_widens))
+    return Outcome::keep;
   // A tombstone would hide the ancestors' loss, and the data that a returning copy brings back.
   if (index_.entry(index).missing != 0 && !SD_BUG(remove_over_doubt)) {
     const cluster::Doubt doubt = inherited_doubt(index);

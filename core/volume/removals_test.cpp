@@ -1,5 +1,6 @@
 // An owner removes the objects that trims have emptied.
 #include "core/base/planted_bug_test.hpp"
+#include "core/volume/layer.hpp"
 #include "core/volume/sparse_disk_test.hpp"
 
 namespace sd::removals_test {
@@ -42,6 +43,24 @@ TEST(Removals, DoNotWaitForTheRepairOfAFormerReplica) {
     disk.run(seconds(10));
     return !disk.stores(0);
   });
+}
+
+// The object has one trimmed piece, and the parent has no data in the others. Returns the pieces that it covers later.
+Pieces covered_by_empty_object(bool is_deleted) {
+  SparseDisk disk(newest_level);
+  disk.snapshot("base");
+  disk.follow_snapshot();
+  EXPECT_EQ(disk.ask(IoRequest::Kind::zero, 0, limits::piece_size), Status::ok);
+  const cluster::DiskId entry = disk.snapshot("later");
+  if (is_deleted) disk.apply(cluster::DeleteVdi{entry});
+  disk.run(seconds(10));
+  EXPECT_EQ(disk.ask(IoRequest::Kind::layers, 0, 1), Status::ok);
+  return Layer::decode(disk.last_payload()).at(0).present;
+}
+
+TEST(Removals, DoNotWidenWhatADeletedSnapshotCovers) {
+  EXPECT_EQ(covered_by_empty_object(false), ~Pieces{0});
+  expect_only_bug_breaks(SimBug::deleted_object_widens, [] { return covered_by_empty_object(true) == 1; });
 }
 
 }  // namespace sd::removals_test

@@ -167,6 +167,8 @@ class SparseDisk {
     if (asked.request.kind == IoRequest::Kind::read && is_parent_damaged)
       return volume_->on_ancestor(now_, asked.id, Status::damaged, {}, out_);
     if (asked.request.kind == IoRequest::Kind::read) parent_reads_.push_back(asked);
+    if (asked.request.kind == IoRequest::Kind::blocks)
+      return volume_->on_ancestor(now_, asked.id, Status::ok, {pool_.zeros(block_map_bytes)}, out_);
     if (asked.request.kind != IoRequest::Kind::owners) return;
     const std::vector objects(asked.request.length, ObjectMap::Object{holder.value_or(asked.request.vid)});
     volume_->on_ancestor(now_, asked.id, parents_reply(), {pool_.copy_of(ObjectMap::encode_answer(objects))}, out_);
