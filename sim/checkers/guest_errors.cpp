@@ -101,9 +101,9 @@ static std::optional<Excuse> excuse_of_request(const GuestError& error, const Co
   } else if (error.status == Status::io_error) {
     const bool waited = error.ended - error.began >= long_wait || seen.long_absence_at > error.began;
     if (waited && seen.too_few_until > error.began && config.starts_below(keepers_level)) return Excuse::long_absence;
-    if (changes_data(error.kind) && seen.old_retry_at > error.began && config.remembered_writes < max_recent &&
-        config.starts_below(retries_level))
-      return Excuse::old_retry;
+    const bool lacks_record = seen.detached_retry_at > error.began ||
+                              (seen.old_retry_at > error.began && config.remembered_writes < max_recent);
+    if (changes_data(error.kind) && lacks_record && config.starts_below(retries_level)) return Excuse::old_retry;
     if (config.data_strips == 1 && !config.starts_below(retries_level) && !seen.damage_without_spare)
       return seen.damage.lacked_good_copy(error.first, error.count, error.began, config)
                  ? std::optional(Excuse::no_good_copy)

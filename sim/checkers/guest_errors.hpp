@@ -82,6 +82,7 @@ struct Circumstances {
   bool damage_without_spare = false;  // a drive had returned bad data, and some VDI lacked its full redundancy
   Time long_absence_at = 0;           // when the history was last open for `long_wait`
   Time old_retry_at = 0;              // when an owner last logged that it cannot look up a retry
+  Time detached_retry_at = 0;         // likewise, because its VDI was flattened or converted meanwhile
   bool lost_volatile = false;         // a node has lost its power or a drive
 
   void note_shortage(Time now) { short_of_space_until = now + seconds(5); }

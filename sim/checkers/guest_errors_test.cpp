@@ -61,6 +61,17 @@ TEST_F(GuestErrors, AnAbsenceOrAnOldRetryExcusesOnlyRequestsOfItsTime) {
   EXPECT_EQ(excuse(Status::io_error, OpClass::read), Excuse::long_absence);
 }
 
+TEST_F(GuestErrors, OnlyAFlattenOrConversionExcusesARetryWhoseObjectKeepsEnoughRecords) {
+  config.remembered_writes = max_recent;
+  config.upgrade = Config::Upgrade::ahead;
+  seen.old_retry_at = seconds(11);
+  EXPECT_FALSE(excuse(Status::io_error));
+  seen.detached_retry_at = seconds(11);
+  EXPECT_EQ(excuse(Status::io_error), Excuse::old_retry);
+  config.upgrade = Config{}.upgrade;
+  EXPECT_FALSE(excuse(Status::io_error)) << "from level 5 on, a flatten waits for retries";
+}
+
 TEST_F(GuestErrors, AnAbsenceExcusesNothingAtTheNewestLevel) {
   seen.long_absence_at = seen.too_few_until = seconds(11);
   EXPECT_FALSE(excuse(Status::io_error, OpClass::read));

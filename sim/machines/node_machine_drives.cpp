@@ -121,7 +121,9 @@ void NodeMachine::tell_space() {
 // Only a drive that loses durable data may cost a whole store. If the node then stops, it gets new drives.
 void NodeMachine::on_log(std::string_view line) {
   if (world_.tracing()) world_.trace(name_, "log: " + std::string(line));
-  if (line.contains("a retried write arrived too late")) world_.circumstances.old_retry_at = world_.now;
+  if (line.contains("a retried write arrived too late"))
+    (line.starts_with("VDI ") ? world_.circumstances.detached_retry_at : world_.circumstances.old_retry_at) =
+        world_.now;
   if (disk.stats().flipped_bits > 0 || (world_.faults && id_ == world_.faults->bad_disk()))
     world_.circumstances.reported.note(line);
   if (line.contains("is older than when it was last used") && (world_.circumstances.struck & damaging_faults) == 0 &&
