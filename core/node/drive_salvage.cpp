@@ -93,7 +93,7 @@ DriveSalvage::Effects DriveSalvage::advance(Time now, StoreEffects& out) {
   if (step_ != Step::announcing) return {};
   retry_at_ = now + milliseconds(500);
   std::erase_if(to_announce_, [&](const auto& each) { return !cluster::loss_of(state_, each.first); });
-  if (!barrier_.is_applied && !to_announce_.empty()) return {{}, {}, propose_barrier()};
+  if (!barrier_.is_applied && (barrier_.number != 0 || !to_announce_.empty())) return {{}, {}, propose_barrier()};
   return {{}, announce(), {}};
 }
 
@@ -224,6 +224,11 @@ std::vector<cluster::CommandBody> DriveSalvage::announce() {
                            (waits_for_nodes_ ? ", which happens once enough nodes are up for writes" : "");
   status_.state = DiskStatus::State::gone;
   status_.why = kept;
+  // The records have ended first, so this node may still lag behind a later loss.
+  if (!barrier_.is_applied && !SD_BUG(salvage_trusts_stuck_log))
+    refuse(kept +
+           "; the recorded loss has changed meanwhile: if `dog cluster check` still reports one, salvage the drive "
+           "again");
   if (state_.declared_at != declared_at_ || awaits_declaration(state_))
     refuse(kept +
            "; nodes or drives went missing meanwhile: bring them back or declare them lost, and salvage the "

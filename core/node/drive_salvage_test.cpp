@@ -33,6 +33,7 @@ class Host {
 
   void apply_note() { state_.losses[vid].noted_at = ++state_.applied; }
   void apply_audit() { state_.losses[vid].audited_at = state_.applied++; }
+  void end_loss() { state_.losses.erase(vid); }
 
   void pass_time() {
     for (int round = 0; round < 20; ++round) {
@@ -94,6 +95,22 @@ TEST(DriveSalvage, ALaggingNodeWaitsForTheAuditOfItsOwnNote) {
   host.apply_audit();
   host.pass_time();
   EXPECT_EQ(host.salvage.status().state, DiskStatus::State::gone) << host.salvage.status().why;
+}
+
+TEST(DriveSalvage, ALaggingNodeNeedsItsOwnNoteEvenIfTheLossHasEnded) {
+  for (const Status outcome : {Status::ok, Status::stale}) {
+    Host host;
+    host.pass_time();
+    host.end_loss();  // committed before the salvage began
+    host.pass_time();
+    EXPECT_FALSE(host.salvage.has_ended());
+
+    host.salvage.on_outcome(1, outcome);
+    host.pass_time();
+    const DiskStatus& status = host.salvage.status();
+    EXPECT_EQ(status.state, outcome == Status::ok ? DiskStatus::State::gone : DiskStatus::State::refused);
+    EXPECT_EQ(status.why.contains("salvage the drive again"), outcome != Status::ok) << status.why;
+  }
 }
 
 }  // namespace drive_salvage_test

@@ -220,6 +220,7 @@ bool Operator::salvage(NodeMachine& host, Drive drive) {
   }
   const std::string path = NodeMachine::drive_path(drive.first, drive.second);
   const std::uint64_t began_at = state.applied, losses_before = state.losses.size();
+  const bool host_lags = host.running() && host.node()->state().applied < began_at;
   if (!order("salvages " + path + " at " + host.name(),
              client::NodeDiskChange{path, client::DiskChange::plug, {.salvage = true}}, &host))
     return false;
@@ -231,7 +232,9 @@ bool Operator::salvage(NodeMachine& host, Drive drive) {
     // Only a log that has taken its note is sure to have every loss that this drive could fill.
     const auto& losses = stage_.main().state().losses;
     const auto is_new = [&](const auto& each) { return each.second.noted_at > began_at; };
-    if (losses.size() == losses_before && std::ranges::none_of(losses, is_new))
+    // A lagging node may note a loss that has ended, and the audit removes that record at once.
+    const bool may_be_gone = host_lags && stage_.main().state().applied > began_at;
+    if (losses.size() == losses_before && std::ranges::none_of(losses, is_new) && !may_be_gone)
       stage_.fail("a salvage succeeds without a sign that the log still takes entries");
     hardware_.on_salvaged(drive);
   }
