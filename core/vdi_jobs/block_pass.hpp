@@ -4,8 +4,8 @@
 // with a flush -> free (trim blocks, drop objects). None of these steps needs free space.
 //
 // A block that a descendant covers durably stays covered, and a hidden entry gets no new children. So a block that no
-// descendant sees is never seen again, and freeing it late or twice is harmless. An object is dropped by what it covered
-// when the pass looked, so a hidden entry must never come to cover more: its ancestors would rely on that.
+// descendant sees is never seen again, and freeing it late or twice is harmless. A drop relies on what the object
+// covered when the pass looked, so a hidden entry must never come to cover more: its ancestors would count on that.
 //
 // With erasure coding, a row whose blocks are split between two entries has parity in both. If exactly one VDI or
 // snapshot reads from the entry, another round moves the rest of those rows there, 4 MB at a time, and frees them. It

@@ -47,7 +47,7 @@ TEST(Removals, DoNotWaitForTheRepairOfAFormerReplica) {
 
 // The object has one trimmed piece, and the parent has no data in the others. Returns the pieces that it covers later.
 Pieces covered_by_empty_object(bool is_deleted) {
-  SparseDisk disk(newest_level);
+  SparseDisk disk(layers_level);
   disk.snapshot("base");
   disk.follow_snapshot();
   EXPECT_EQ(disk.ask(IoRequest::Kind::zero, 0, limits::piece_size), Status::ok);
