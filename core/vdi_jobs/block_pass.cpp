@@ -104,6 +104,9 @@ void BlockPass::take(const Sent& sent, Status status, const Payload& payload) {
     case Step::look:
       for (std::uint32_t i = 0; i < layers.size(); ++i) on_looked(first_ + i, layers[i]);
       return;
+    case Step::confirm_bases:
+      for (std::size_t i = 0; i < layers.size(); ++i) window_[i].has_base = window_[i].has_base || layers[i].own;
+      return;
     case Step::survey: on_visited(*from, layers); return;
     case Step::measure:
       for (const Layer& layer : layers) below_ += layer.own ? std::max<std::size_t>(layer.held.count(), 1) : 0;
@@ -138,6 +141,9 @@ void BlockPass::advance() {
       }
       return next_window();
     case Step::look: return status == Status::ok ? begin_survey(false) : give_up_window(status);
+    case Step::confirm_bases:
+      bases_confirmed_ = status == Status::ok;
+      return bases_confirmed_ || status == Status::stale ? begin_survey(true) : give_up_window(status);
     case Step::survey:
       if (status == Status::stale) return begin_survey(durable_);
       return status == Status::ok ? visit_next() : give_up_window(status);
@@ -224,6 +230,7 @@ void BlockPass::next_window() {
   first_ = listed_.begin()->first;
   const std::uint32_t most = first_ < singly_until_ ? 1 : window_objects;
   window_.clear();
+  bases_confirmed_ = false;
   for (auto at = listed_.begin(); at != listed_.end() && at->first - first_ < most; at = listed_.erase(at)) {
     window_.resize(at->first - first_ + 1);
     window_.back().listed = true;
@@ -286,7 +293,19 @@ BlockPass::Memory::Zeros* BlockPass::zeros_of(std::uint32_t index) {
 
 // --- Which blocks are seen
 
+// False if nothing has to be asked.
+bool BlockPass::confirm_bases() {
+  const auto relies_on_it = [](const Object& object) { return object.layer.own && !object.has_base; };
+  if (bases_confirmed_ || std::ranges::none_of(window_, relies_on_it)) return false;
+  step_ = Step::confirm_bases;
+  for (const cluster::Vdi* above = state_.find(entry().parent); above; above = state_.find(above->parent))
+    if (above->hidden && above->owner != 0 && first_ < above->objects())
+      send(*above, IoRequest::Kind::layers, first_, window_.size()).fua = true;
+  return !unsent_.empty();
+}
+
 void BlockPass::begin_survey(bool durable) {
+  if (durable && confirm_bases()) return;
   step_ = Step::survey;
   durable_ = durable;
   visits_.clear();

@@ -7,6 +7,9 @@
 // descendant sees is never seen again, and freeing it late or twice is harmless. A drop relies on what the object
 // covered when the pass looked, so a hidden entry must never come to cover more: its ancestors would count on that.
 //
+// Holes and tombstones hide nothing if no ancestor has the object. A hidden ancestor may have dropped it without a
+// flush, so before anything is freed each of them must confirm durably that it has none.
+//
 // With erasure coding, a row whose blocks are split between two entries has parity in both. If exactly one VDI or
 // snapshot reads from the entry, another round moves the rest of those rows there, 4 MB at a time, and frees them. It
 // copies in proportion to what was overwritten and frees more than it takes, so it may use the drives' reserve.
@@ -62,7 +65,7 @@ class BlockPass {
 
  private:
   enum class Round : std::uint8_t { trim, rows, measure, merge };
-  enum class Step : std::uint8_t { list, list_parent, look, survey, free, adopt, measure, done };
+  enum class Step : std::uint8_t { list, list_parent, look, confirm_bases, survey, free, adopt, measure, done };
   struct Object {
     bool listed = false;   // the entry has it; after a loss, it may get others back during the pass
     bool has_base = true;  // an ancestor may have it too, so its holes hide data
@@ -102,6 +105,7 @@ class BlockPass {
   void on_listed(const IoRequest& request, const Payload& payload);
   void next_window();
   void give_up_window(Status status);
+  bool confirm_bases();
   void begin_survey(bool durable);
   void visit_children(Vid parent, std::vector<Blocks>&& open);
   void visit_next();
@@ -133,9 +137,10 @@ class BlockPass {
   std::uint64_t singly_until_ = 0;        // windows before this object have one object, to get past a damaged one
   std::uint32_t first_ = 0;               // of the window
   std::vector<Object> window_;
-  std::vector<Visit> visits_;  // a stack
-  bool visited_sees_ = false;  // the descendant that is being asked had readers at that time
-  bool durable_ = false;       // this survey flushes the descendants
+  std::vector<Visit> visits_;     // a stack
+  bool visited_sees_ = false;     // the descendant that is being asked had readers at that time
+  bool bases_confirmed_ = false;  // of this window
+  bool durable_ = false;          // this survey flushes the descendants
 
   std::vector<cluster::DiskId> path_;  // from the only child to the only descendant with readers; empty: no merge
   std::uint64_t kept_ = 0;             // blocks that the entry keeps, at least one for each object

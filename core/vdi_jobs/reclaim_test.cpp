@@ -131,6 +131,34 @@ TEST_F(ReclaimTest, ATombstoneThatWasNotListedStillHidesTheParentsData) {
   EXPECT_TRUE(has_asked_the_child);
 }
 
+// The deleted parent has dropped its object without a flush, and a power loss may bring it back.
+TEST_F(ReclaimTest, ATombstoneStaysUntilItsDeletedParentDurablyLacksTheObject) {
+  state.level = layers_level;
+  apply(cluster::SealVdi{hidden});
+  const Vid parent = std::exchange(hidden, snapshot("second")).vid;
+  apply(cluster::SealVdi{hidden});
+  apply(cluster::DeleteVdi{hidden});
+  for (const bool is_back : {false, true}) {
+    Reclaim reclaim(0, *std::as_const(state).find(hidden.vid), state);
+    Reclaim::Effects out;
+    reclaim.tick(seconds(1), out);
+    bool is_confirmed = false, is_dropped = false;
+    for (std::size_t i = 0; i < out.requests.size() && !is_dropped; ++i) {
+      const auto [number, request] = out.requests[i];
+      const bool is_own = request.vid == hidden.vid;
+      is_dropped = request.kind == IoRequest::Kind::drop;
+      is_confirmed = is_confirmed || (request.vid == parent && request.kind == IoRequest::Kind::layers && request.fua);
+      const ObjectMap::Object listed = is_own ? ObjectMap::tombstone_of(hidden.vid) : ObjectMap::Object{};
+      const Layer layer = is_own || (request.vid == parent && is_back) ? Layer{true, ~Pieces{0}, {}, 0} : Layer{};
+      const bool lists = request.kind == IoRequest::Kind::owners;
+      const Payload reply = lists ? Payload{pool.copy_of(ObjectMap::encode_answer({listed}))} : layer.encode(pool);
+      reclaim.on_answer(seconds(1), number, Status::ok, reply, out);
+    }
+    EXPECT_TRUE(is_confirmed);
+    EXPECT_EQ(is_dropped, !is_back);
+  }
+}
+
 // Several children, each of which has the object itself. Replies come one at a time.
 class ReclaimSteps : public ReclaimTest {
  protected:

@@ -88,11 +88,15 @@ bool LayerRequests::admit(std::uint64_t id) {
     losses_.describe(id, index);
     return true;
   }
-  // Peering may have kept a write that was never acknowledged. The flush that follows must cover it too.
-  if (requests_.find(op.cause.io)->fua && index_.has_own(index)) {
-    const Oid entry = Oid::index_object(context_.vid, ObjectMap::place_of_entry(index).index_object);
-    for (const Oid oid : {Oid::data(context_.vid, index), entry})
+  // Peering may have kept a write that was never acknowledged, or an earlier owner's drop of a deleted snapshot's
+  // object. The flush that follows must cover it too.
+  if (requests_.find(op.cause.io)->fua) {
+    const auto add_to_flush = [&](Oid oid) {
       for (const NodeId member : context_.acting(oid)) member_set::add_sorted(context_.dirty, member);
+    };
+    if (index_.has_own(index)) add_to_flush(Oid::data(context_.vid, index));
+    if (index_.has_own(index) || context_.state.hidden().contains(context_.vid))
+      add_to_flush(Oid::index_object(context_.vid, ObjectMap::place_of_entry(index).index_object));
   }
   if (op.kind == Op::Kind::layer)
     describe(id, index);
