@@ -27,6 +27,21 @@ TEST(IndexEntries, ADoubtedOneMayCoverTheWholeObject) {
   });
 }
 
+// Peering may keep a drop that has failed, and then no write shows that the index needs a flush.
+TEST(IndexEntries, ADeletedSnapshotFlushesThatItHasNoObject) {
+  SparseDisk disk(layers_level);
+  disk.set_entry(0, {});
+  disk.apply(cluster::DeleteVdi{disk.snapshot("deleted")});
+  EXPECT_EQ(disk.ask(IoRequest::Kind::flush, 0, 0), Status::ok);  // an owner's first flush reaches all nodes
+  std::size_t flushes = 0;
+  disk.before_reply = [&](const peer::ObjectRequest& request, peer::ObjectReply&) {
+    flushes += request.op == peer::ObjectRequest::Op::flush ? 1 : 0;
+    return true;
+  };
+  EXPECT_EQ(disk.ask(IoRequest::Kind::layers, 0, 1, true), Status::ok);
+  EXPECT_EQ(flushes, 3U);
+}
+
 TEST(IndexEntries, ThoseOfAnOwnerInBetweenAreRead) {
   expect_only_bug_breaks(SimBug::index_outlives_owner, [] {
     SparseDisk disk(newest_level);

@@ -88,7 +88,7 @@ bool LayerRequests::admit(std::uint64_t id) {
     losses_.describe(id, index);
     return true;
   }
-  // Peering may have kept a write that was never acknowledged, or an earlier owner's drop of a deleted snapshot's
+  // Peering may have kept a write that was never acknowledged, such as the failed drop of a deleted snapshot's
   // object. The flush that follows must cover it too.
   if (requests_.find(op.cause.io)->fua) {
     const auto add_to_flush = [&](Oid oid) {

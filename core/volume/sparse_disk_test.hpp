@@ -80,8 +80,9 @@ class SparseDisk {
   void begin_scan() { volume_->begin_scan({.range = ObjectRange::of(vid_)}); }
 
   // The status of a client's request; nothing if it is still in flight.
-  std::optional<Status> ask(IoRequest::Kind kind, std::uint64_t offset, std::uint32_t length) {
+  std::optional<Status> ask(IoRequest::Kind kind, std::uint64_t offset, std::uint32_t length, bool fua = false) {
     IoRequest request;
+    request.fua = fua;
     request.kind = kind;
     request.offset = offset;
     request.length = length;
